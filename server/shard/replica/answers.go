@@ -49,20 +49,37 @@ func cacheable(seq uint64, e *wire.Entry, answer []byte) []byte {
 }
 
 // cacheReplayed adds the answer of a batch in a wire.KindBatches entry to the reply cache.
-func (ex *executor) cacheReplayed(e *wire.Entry, b *Request) {
-	answer := cacheable(b.Seq, e, b.Answer)
-	if reused := !ex.unread || cap(b.Answer) < bufpool.Smallest; reused && len(answer) > wire.ShortAnswer {
-		answer = bufpool.Clone(answer)
-		defer bufpool.Release(answer)
+func (m *Machine) cacheReplayed(e *wire.Entry, b *wire.Batch, answer []byte) {
+	kept := cacheable(b.Seq, e, answer)
+	if reused := !m.unread || cap(answer) < bufpool.Smallest; reused && len(kept) > wire.ShortAnswer {
+		kept = bufpool.Clone(kept)
+		defer bufpool.Release(kept)
 	}
-	ex.replies.keep(e, b.Origin, b.Seq, answer)
+	m.replies.keep(e, b.Origin, b.Seq, kept)
+}
+
+// lookUp returns the answer for a batch that must not run, because a committed entry has run it or may have.
+func (m *Machine) lookUp(b *wire.Batch) (answer []byte, known bool) {
+	if b.Seq == 0 {
+		return nil, false
+	}
+	v, answer := m.replies.look(b.Origin, b.Seq)
+	return v.answer(b, answer)
+}
+
+// answer returns the result of a lookup with this verdict.
+func (v verdict) answer(b *wire.Batch, cached []byte) (answer []byte, known bool) {
+	if v == unknown {
+		return wire.Refuse(b.Count, wire.ErrUnknownOutcome), true
+	}
+	return cached, v != fresh
 }
 
 // remember adds the answers of an effects entry to the reply cache.
-func (ex *executor) remember(e *wire.Entry, d *pack.Reader) {
+func (m *Machine) remember(e *wire.Entry, d *pack.Reader) {
 	wire.ReadAnswers(d, true, func(origin, seq uint64, answer []byte) {
 		if seq != 0 {
-			ex.replies.keep(e, origin, seq, answer)
+			m.replies.keep(e, origin, seq, answer)
 		}
 	})
 }
@@ -75,19 +92,20 @@ func NeedsReceipt(seq uint64, size int) bool {
 // poppedRoom is the size of a command.Popped in an answer, where its length precedes it like that of a reply.
 const poppedRoom = 1 + command.PoppedSize
 
-// appendPopped adds the command.Popped of a served pop to its answer, so that the reply cache keeps it too.
-func (r *Replica) appendPopped(b *Request, c *engine.Call, immediate bool) {
-	if b.Has(wire.FlagBlocks) && c.Popped.Since != 0 && c.Changes > 0 {
-		c.Popped.Immediate = immediate
-		b.Answer = c.Popped.Append(append(bufpool.Grow(b.Answer, poppedRoom), command.PoppedSize))
+// AppendPopped adds the command.Popped of a served pop to its answer, so that the reply cache keeps it too.
+func AppendPopped(answer []byte, b *wire.Batch, c *engine.Call, immediate bool) []byte {
+	if !b.Has(wire.FlagBlocks) || c.Popped.Since == 0 || c.Changes <= 0 {
+		return answer
 	}
+	c.Popped.Immediate = immediate
+	return c.Popped.Append(append(bufpool.Grow(answer, poppedRoom), command.PoppedSize))
 }
 
 // answerMargin is the spare capacity of a long answer. It lets the answer become a message without a copy.
 const answerMargin = 64 << 10
 
-// growAnswer makes room for n more bytes, unless the answer remains too short for the pool.
-func growAnswer(answer []byte, n int) []byte {
+// GrowAnswer makes room for n more bytes, unless the answer remains too short for the pool.
+func GrowAnswer(answer []byte, n int) []byte {
 	switch total := len(answer) + n; {
 	case total <= cap(answer) || total < bufpool.Smallest:
 		return answer
@@ -98,15 +116,15 @@ func growAnswer(answer []byte, n int) []byte {
 	return slices.Grow(answer, n+answerMargin)
 }
 
-// flatten moves the contents of out to the end of answer, as one reply. If the result has another buffer, answer is released.
-func flatten(out *protocol.Writer, answer []byte) []byte {
+// Flatten moves the contents of out to the end of answer, as one reply. If the result has another buffer, answer is released.
+func Flatten(out *protocol.Writer, answer []byte) []byte {
 	b, whole := out.Bytes()
 	if whole && len(b) > max(wire.MaxEntry, len(answer)) { // take over the buffer
 		out.Reset(nil)
 		defer bufpool.Release(answer)
 		return slices.Insert(b, 0, binary.AppendUvarint(answer, uint64(len(b)))...)
 	}
-	answer = growAnswer(answer, binary.MaxVarintLen32+out.Len()+poppedRoom)
+	answer = GrowAnswer(answer, binary.MaxVarintLen32+out.Len()+poppedRoom)
 	if whole {
 		answer = pack.AppendBytes(answer, b)
 		out.Reset(b)

@@ -3,8 +3,7 @@ package replica
 import (
 	"fmt"
 
-	"github.com/cachedserver/cached/internal/bufpool"
-	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -75,15 +74,15 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 		done = r.commitRun(e) // a run may have applied the entry early in the meantime
 	}
 	if done {
-		r.noteCommitted(e)
+		r.machine.Advance(e)
 		r.admitWaiting()
 		return r.proposalOf(e), nil
 	}
-	if x, committed := r.finishes(e); x != nil {
-		if err := r.finish(x, committed); err != nil {
+	if x, committed := r.prepared.Load().finishedBy(e); x != nil {
+		if err := r.finish(x, committed, e); err != nil {
 			return nil, err
 		}
-		r.noteCommitted(e)
+		r.machine.Advance(e)
 		pr = r.proposalOf(e)
 		r.openGate(speculating | undecided)
 		return pr, nil
@@ -102,109 +101,61 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 		if pr != nil {
 			pr.void = host.ErrNotLogged
 		}
+		r.machine.Advance(e)
+		return pr, nil
+	case e.Kind == wire.KindPrepare:
+		e.Raw = host.Retain(e.Raw)
+	case e.Kind == wire.KindDecide:
+		r.History.recordTx(changedKeys(r.host.Table, e))
+	}
+	switch {
 	case ahead == nil:
 		if pr != nil && pr.effects { // it was rolled back, and readers must not see it partly applied
-			r.mu.Lock()
-			r.shutGate(speculating)
-			r.mu.Unlock()
+			r.beginHiding()
 			defer r.openGate(speculating)
 		}
 		r.apply(e, pr)
+	case e.Kind == wire.KindPrepare: // a prepared run stays uncommitted until its finish entry
+		ahead.changes.Adopt(e)
+		defer r.shared.Speculations.CommitRun(r.p) // all readers of its keys then wait for the outcome
 	default:
-		r.rememberCommitted(ahead)
-		r.adopt(e, pr, ahead)           // the marks come before the gate opens
-		if e.Kind != wire.KindPrepare { // a prepared run stays uncommitted until its finish entry
-			r.releaseEvents(allRuns)
-			r.dropSpeculation(ahead)
-			defer r.openGate(speculating)
-		} else {
-			r.shared.Speculations.CommitRun(r.p) // all readers of its keys now wait for the outcome
-		}
+		ahead.changes.Adopt(e) // the marks come before the gate opens
+		r.releaseEvents(allRuns)
+		r.dropSpeculation(ahead)
+		defer r.openGate(speculating)
 	}
-	r.noteCommitted(e)
+	if e.Kind == wire.KindPrepare {
+		r.keepPrepared(pr)
+	}
+	r.machine.Advance(e)
 	return pr, nil
 }
 
-// noteCommitted advances the time and the position past an entry, before its readers and writers are released.
-func (r *Replica) noteCommitted(e *wire.Entry) {
-	r.Clock.latestEntryTime.Store(max(r.Clock.Committed(), e.Now))
-	r.host.Engine.Applied(r.p, e.Index)
-}
-
-// apply executes an entry. If pr is not nil, its requests receive the answers.
+// apply passes a committed entry to the state machine. If pr is not nil, its requests receive the answers.
 func (r *Replica) apply(e *wire.Entry, pr *proposal) {
-	defer r.exec.releaseEntry()
-	d := pack.Reader{Rest: e.Body}
 	switch e.Kind {
 	case wire.KindBatches:
-		if pr != nil && pr.abandoned != nil {
-			pr = nil // nobody waits for the answers
+		if pr != nil && pr.abandoned == nil { // otherwise nobody waits for the answers
+			for _, b := range pr.requests {
+				r.replies = append(r.replies, Reply{Client: b.Client, Answer: b.Answer})
+			}
+			r.machine.Apply(e, r.replies)
+			for i, b := range pr.requests {
+				b.Answer, r.replies[i].Answer = r.replies[i].Answer, nil
+			}
+			r.replies = r.replies[:0]
+			return
 		}
-		r.exec.call.DB.MuteLookups(pr == nil) // only the proposer counts hits and misses
-		defer r.exec.call.DB.MuteLookups(false)
-		r.exec.unread = pr == nil
-		defer func() { r.exec.unread, r.exec.call.Budget.Unread = false, false }()
-		r.exec.eachBatch(e, func(i int, b *Request) {
-			if pr != nil {
-				b.Client = pr.requests[i].Client
-			}
-			r.exec.replay(e, b)
-			switch {
-			case pr == nil:
-				bufpool.Release(b.Answer)
-			case cap(b.Answer) >= bufpool.Smallest: // neither the executor nor the reply cache holds it
-				pr.requests[i].SetAnswer(b.Answer)
-			default:
-				pr.requests[i].Answer = append(pr.requests[i].Answer[:0], b.Answer...)
-			}
-		})
 	case wire.KindEffects, wire.KindDecide:
-		r.exec.begin(e)
-		r.noteDecided(e, &d)
-		r.exec.remember(e, &d)
-		r.redo(e, &d)
-	case wire.KindMirrors:
-		r.Marks.Apply(r.exec.db, e, &d)
-	case wire.KindPrepare:
-		r.keepPrepared(e, pr)
+		r.redoing.Add(1)
+		defer r.redoing.Add(1)
 	case wire.KindRetime:
-		r.retime(e, &d)
+		r.retime(e)
+		return
 	case wire.KindImport, wire.KindSettle:
 		defer r.host.AnnouncePause()()
-		r.applyMove(e, &d)
-	case wire.KindGuards:
-		r.importGuards(e, &d)
-	case wire.KindDigest:
-		r.checkpoint(e, &d)
 	}
-	if d.Bad {
-		panic(fmt.Errorf("internal error: partition %d: %w", r.p, wire.ErrMalformed))
-	}
-}
-
-// adopt records the commit of an entry whose changes the keyspace already has.
-func (r *Replica) adopt(e *wire.Entry, pr *proposal, s *speculation) {
-	d := pack.Reader{Rest: e.Body}
-	switch e.Kind {
-	case wire.KindBatches:
-		r.exec.rememberRun(s.runs[0])
-	case wire.KindEffects, wire.KindDecide:
-		r.noteDecided(e, &d)
-		r.exec.remember(e, &d)
-		r.Marks.MarkEffects(r.exec.db, e, d)
-	case wire.KindPrepare:
-		r.keepPrepared(e, pr)
-	}
-}
-
-// redo replays effects, and marks their keys.
-func (r *Replica) redo(e *wire.Entry, d *pack.Reader) {
-	effects := *d
-	r.redoing.Add(1)
-	defer r.redoing.Add(1)
-	if r.exec.replayEffects(e, d); !d.Bad {
-		r.Marks.MarkEffects(r.exec.db, e, effects)
-	}
+	r.machine.Apply(e, nil)
 }
 
 // Drop ends the leadership and deletes the partition's data.
@@ -223,18 +174,14 @@ func (r *Replica) reset() {
 	}
 	r.generation.Or(1)
 	r.dropSpeculation(r.speculated.Load())
-	r.host.Engine.DropGuards(r.p)
-	r.host.Keyspace.Clear(r.p)
-	r.settled.Store(0)
-	r.exec.db.SetRules(nil)
-	r.exec.replies.clear()
+	r.machine.Reset()
 	r.duty.clear()
 	r.Clock.forgetTime()
 	r.lastIndex.Store(0)
-	r.compared = 0
-	r.forgetTx()
+	if x := r.prepared.Swap(nil); x != nil {
+		r.endServed(x, cluster.ErrUnknown)
+	}
 	r.History.recordTx(EveryKey) // a snapshot may follow, which can contain any transaction
-	r.Marks.Reset()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.state.fire(onReplaced)

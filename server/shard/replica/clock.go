@@ -23,10 +23,10 @@ const (
 
 // Clock bridges the interval between a step of the node's clock and the partition's retime entry.
 type Clock struct {
-	host            *host.Host
-	p               int
-	latestEntryTime atomic.Int64 // highest time of a committed entry
-	latestRunTime   atomic.Int64 // highest time of a run, which may have deleted what had expired by then
+	host          *host.Host
+	p             int
+	machine       *Machine
+	latestRunTime atomic.Int64 // highest time of a run, which may have deleted what had expired by then
 
 	// held, if set, replaces the node's time: the partition continues as if the clock had not stepped.
 	held atomic.Pointer[heldTime]
@@ -51,7 +51,7 @@ type heldTime struct {
 }
 
 // Committed returns the highest time of a committed entry.
-func (clk *Clock) Committed() int64 { return clk.latestEntryTime.Load() }
+func (clk *Clock) Committed() int64 { return clk.machine.Time() }
 
 // Now returns the partition's time.
 func (clk *Clock) Now() int64 { return max(clk.clockTime(), clk.latestTime()) }
@@ -161,7 +161,6 @@ func (clk *Clock) noteInStep() {
 func (clk *Clock) forgetTime() {
 	clk.timeMu.Lock()
 	defer clk.timeMu.Unlock()
-	clk.latestEntryTime.Store(0)
 	clk.latestRunTime.Store(0)
 	clk.held.Store(nil)
 	clk.inStep.Store(false)

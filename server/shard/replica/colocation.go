@@ -31,7 +31,7 @@ type moveEntry struct {
 
 // Settled reports whether the replica has applied the outcome of every move that this node knows. Otherwise it may
 // lack keys or hold those of another partition, and serves nothing.
-func (r *Replica) Settled() bool { return r.settled.Load() >= r.host.Colocation().Decided }
+func (r *Replica) Settled() bool { return r.machine.Settled() >= r.host.Colocation().Decided }
 
 // Settle makes a leader log the outcome of the last move, if its partition lacks it.
 func (r *Replica) Settle() {
@@ -43,7 +43,7 @@ func (r *Replica) Settle() {
 	if r.host.Layout().KindOf(r.p) == layout.Cache {
 		rules = nil
 	}
-	body := appendMove(nil, c.Decided, rules)
+	body := AppendMove(nil, c.Decided, rules)
 	for _, db := range slices.Sorted(maps.Keys(c.Emptied)) {
 		body = pack.AppendUvarints(body, uint64(db), c.Emptied[db])
 	}
@@ -82,7 +82,7 @@ func (r *Replica) Export(ctx context.Context, c meta.Colocation, targets []int, 
 	if err != nil {
 		return err
 	}
-	head := slices.Clip(binary.AppendUvarint(appendMove(nil, c.Decided+1, during), r.host.Keyspace.LedgerNumber(r.p)))
+	head := slices.Clip(binary.AppendUvarint(AppendMove(nil, c.Decided+1, during), r.host.Keyspace.LedgerNumber(r.p)))
 	emptyPieces := func() (pieces []Piece) {
 		for _, p := range targets {
 			pieces = append(pieces, Piece{Partition: p, Body: head})
@@ -101,7 +101,7 @@ func (r *Replica) Export(ctx context.Context, c meta.Colocation, targets []int, 
 			}
 			piece := &pieces[i]
 			db.LockKey(name.Key)
-			piece.Body, piece.Memory = appendMovedKey(piece.Body, db, name), piece.Memory+name.Bytes
+			piece.Body, piece.Memory = AppendMovedKey(piece.Body, db, name), piece.Memory+name.Bytes
 			db.Unlock()
 			if memory += name.Bytes; memory < pieceSize {
 				continue

@@ -50,7 +50,7 @@ func (r *Replica) evictNamed(ctx context.Context, victims []store.EntryName) err
 		body := binary.AppendUvarint(nil, 0) // no answers
 		for _, name := range victims {
 			if db.IsEvictable(name) {
-				body = appendEvicted(body, version, name.DB, name.Key, store.CauseEvicted)
+				body = AppendEvicted(body, version, name.DB, name.Key, store.CauseEvicted)
 			}
 		}
 		return body

@@ -3,74 +3,41 @@ package replica
 import (
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
-	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
-
-// executor runs the commands of entries on one partition's keys. It is deterministic, and knows nothing about the
-// queue or the leadership. The replica's applyMu guards it.
-type executor struct {
-	host      *host.Host
-	p         int
-	marks     *marks.State
-	observers *Observers
-	replies   replyCache
-
-	db               *store.DB
-	call             engine.Call
-	out              protocol.Writer
-	prefetch         keyPrefetch
-	unread           bool          // nobody waits for the answers of the current entry
-	lastEntryVersion atomic.Uint32 // 0 before the first entry; may be read without applyMu
-
-	// entrySettings is nodeSettings with the limits of the current entry.
-	limits        wire.Limits
-	nodeSettings  *command.Settings
-	entrySettings command.Settings
-
-	// These are scratch space.
-	args    [][]byte
-	answer  []byte
-	decoded Request
-	atomic  engine.Batch
-	changed KeySet
-	logged  wire.Answers
-}
 
 // MaxLockedCommands is how many commands are applied under one hold of a partition's only stripe.
 const MaxLockedCommands = 64
 
 // begin prepares the call for an entry.
-func (ex *executor) begin(e *wire.Entry) {
-	ex.beginLeaseEpoch(e.Epoch)
-	c := &ex.call
+func (m *Machine) begin(e *wire.Entry) {
+	m.beginLeaseEpoch(e.Epoch)
+	c := &m.call
 	c.DB.SetVersion(e.Version)
-	ex.lastEntryVersion.Store(uint32(e.Version))
-	if e.Version > ex.host.Keyspace.Version() { // other views follow the newest version seen
-		ex.host.Keyspace.SetVersion(e.Version)
+	m.lastEntryVersion.Store(uint32(e.Version))
+	if e.Version > m.keys.Version() { // other views follow the newest version seen
+		m.keys.SetVersion(e.Version)
 	}
-	c.Now, c.Settings = e.Now, ex.settings(e.Limits)
+	c.Now, c.Settings = e.Now, m.settings(e.Limits)
 	c.Rand = command.NewRand(e.Seed)
 	c.Origin, c.Node = 0, 0
 }
 
 // settings returns this node's settings with the limits of an entry.
-func (ex *executor) settings(lim wire.Limits) *command.Settings {
-	if now := ex.host.Settings(); now != ex.nodeSettings || lim != ex.limits {
-		ex.nodeSettings, ex.limits = now, lim
-		ex.entrySettings = *now
-		ex.entrySettings.MaxString, ex.entrySettings.SparseHLL = int64(lim.MaxString), int(lim.SparseHLL)
+func (m *Machine) settings(lim wire.Limits) *command.Settings {
+	if now := m.node.Settings(); now != m.nodeSettings || lim != m.limits {
+		m.nodeSettings, m.limits = now, lim
+		m.entrySettings = *now
+		m.entrySettings.MaxString, m.entrySettings.SparseHLL = int64(lim.MaxString), int(lim.SparseHLL)
 	}
-	return &ex.entrySettings
+	return &m.entrySettings
 }
 
 // clusterBits is the number of low bits of a ledger epoch that identify the cluster. The rest is the partition's epoch.
@@ -79,100 +46,117 @@ const clusterBits = 40
 // beginLeaseEpoch starts a new lease ledger at the first entry or run of a newer partition epoch. Ledger epochs never
 // repeat, because recreating a partition raises its epoch and each cluster has its own seed. All replicas agree,
 // because the entry carries the epoch and the ledger is replicated.
-func (ex *executor) beginLeaseEpoch(epoch uint64) {
-	if epoch > ex.host.Keyspace.LedgerEpoch(ex.p)>>clusterBits {
-		ex.host.Keyspace.BeginLife(ex.p, epoch<<clusterBits|ex.host.ClusterNumber()>>(64-clusterBits))
+func (m *Machine) beginLeaseEpoch(epoch uint64) {
+	if epoch > m.keys.LedgerEpoch(m.p)>>clusterBits {
+		m.keys.BeginLife(m.p, epoch<<clusterBits|m.node.Cluster.ClusterNumber()>>(64-clusterBits))
 	}
 }
 
 // eachBatch begins a wire.KindBatches entry and visits its batches. visit must run or skip each of them.
-func (ex *executor) eachBatch(e *wire.Entry, visit func(i int, b *Request)) {
-	d, b := pack.Reader{Rest: e.Body}, &ex.decoded
-	ex.begin(e)
-	ex.prefetch.begin(d)
+func (m *Machine) eachBatch(e *wire.Entry, visit func(i int, b *wire.Batch)) {
+	d, b := pack.Reader{Rest: e.Body}, &m.decoded
+	m.begin(e)
+	m.prefetch.begin(d)
 	for i := 0; d.More(); i++ {
 		if b.Decode(&d); d.Bad {
-			panic(fmt.Errorf("internal error: partition %d: %w", ex.p, wire.ErrMalformed))
+			panic(fmt.Errorf("internal error: partition %d: %w", m.p, wire.ErrMalformed))
 		}
 		visit(i, b)
-		b.Body, b.Answer, b.Client = nil, nil, 0
+		b.Body = nil
 	}
 }
 
-func (ex *executor) skipBatch(e *wire.Entry, b *Request) {
-	ex.prefetch.skip(b.Count)
+func (m *Machine) skipBatch(e *wire.Entry, b *wire.Batch) {
+	m.prefetch.skip(b.Count)
 	e.Seed += wire.SeedStep * uint64(b.Count)
+}
+
+// applyBatches runs the batches of an entry. replies is nil if nobody waits for the answers.
+func (m *Machine) applyBatches(e *wire.Entry, replies []Reply) {
+	m.unread = replies == nil
+	defer func() { m.unread, m.call.Budget.Unread = false, false }()
+	m.db.MuteLookups(m.unread) // only the proposer counts hits and misses
+	defer m.db.MuteLookups(false)
+	m.eachBatch(e, func(i int, b *wire.Batch) {
+		if m.unread {
+			bufpool.Release(m.replay(e, b, 0))
+			return
+		}
+		to := &replies[i]
+		if answer := m.replay(e, b, to.Client); cap(answer) >= bufpool.Smallest { // neither m nor the reply cache holds it
+			bufpool.Release(to.Answer)
+			to.Answer = answer
+		} else {
+			to.Answer = append(to.Answer[:0], answer...)
+		}
+	})
 }
 
 // replay runs a batch, unless it was already applied. An answer with a capacity below bufpool.Smallest is valid until
 // the next call. Any other belongs to the caller.
-func (ex *executor) replay(e *wire.Entry, b *Request) {
-	if b.Seq != 0 {
-		if known, answer := ex.replies.look(b.Origin, b.Seq); known != fresh {
-			if known == unknown {
-				answer = wire.Refuse(b.Count, wire.ErrUnknownOutcome)
-			}
-			ex.replies.of(b.Origin, b.Seq, e.Now) // a retry counts as a use
-			if ex.skipBatch(e, b); !ex.unread {
-				b.Answer = slices.Clone(answer)
-			}
-			return
+func (m *Machine) replay(e *wire.Entry, b *wire.Batch, client uint64) []byte {
+	if answer, known := m.lookUp(b); known {
+		m.replies.of(b.Origin, b.Seq, e.Now) // a retry counts as a use
+		if m.skipBatch(e, b); m.unread {
+			return nil
 		}
+		return slices.Clone(answer)
 	}
-	ex.call.Changes = 0
-	b.Answer = ex.runBatch(e, b, ex.answer[:0])
-	if b.Has(wire.FlagBlocks) && ex.call.Changes == 0 { // a pop that a leader up to 0.4.0 logged in vain, and runs again
-		ex.replies.of(b.Origin, b.Seq, e.Now)
-		b.SetAnswer(nil)
-		return
+	m.call.Changes = 0
+	answer := m.runBatch(e, b, client, m.answer[:0])
+	if b.Has(wire.FlagBlocks) && m.call.Changes == 0 { // a pop that a leader up to 0.4.0 logged in vain, and runs again
+		m.replies.of(b.Origin, b.Seq, e.Now)
+		bufpool.Release(answer)
+		return nil
 	}
 	if b.Seq != 0 {
-		ex.cacheReplayed(e, b)
+		m.cacheReplayed(e, b, answer)
 	}
-	if ex.answer = b.Answer; cap(ex.answer) >= bufpool.Smallest {
-		ex.answer = nil
+	if m.answer = answer; cap(answer) >= bufpool.Smallest {
+		m.answer = nil
 	}
+	return answer
 }
 
 // runBatch runs the commands of a batch and appends their replies. A partition with one stripe stays locked across
 // commands. Otherwise each command locks only its own stripes, so that other reads need not wait.
-func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
+func (m *Machine) runBatch(e *wire.Entry, b *wire.Batch, client uint64, answer []byte) []byte {
 	if b.IsAtomic() {
-		return ex.replayAtomic(e, b, answer)
+		return m.replayAtomic(e, b, client, answer)
 	}
 	if b.IsReceipt() {
-		ex.applyReceipt(b)
+		m.applyReceipt(b)
 		return answer
 	}
-	c := &ex.call
-	ex.setClient(b)
+	c := &m.call
+	m.setClient(b, client)
 	d := pack.Reader{Rest: b.Body}
-	held, whole := 0, !ex.host.Keyspace.MultiStripe(ex.p)
+	held, whole := 0, !m.keys.MultiStripe(m.p)
 	for d.More() {
-		ex.args = wire.ReadArgs(&d, ex.args)
-		if ex.prefetch.left == 0 {
+		m.args = wire.ReadArgs(&d, m.args)
+		if m.prefetch.left == 0 {
 			if held > 0 {
 				c.DB.Unlock()
 				held = 0
 			}
-			ex.fetchKeys()
+			m.fetchKeys()
 		}
-		ex.prefetch.left--
+		m.prefetch.left--
 		if whole && held == 0 {
 			c.DB.LockAll()
 		}
-		if cmd := ex.prepareCall(e, b); cmd != nil {
-			began := ex.host.Slow.BeginCall(c)
+		if cmd := m.prepareCall(e, b); cmd != nil {
+			began := m.node.Slow.BeginCall(c)
 			if whole {
-				ex.host.Engine.Replay(c)
+				m.node.Engine.Replay(c)
 			} else {
-				ex.host.Engine.LockAndReplay(c)
+				m.node.Engine.LockAndReplay(c)
 			}
-			ex.host.Slow.EndCall(c, began)
-			ex.marks.ExpectMark(cmd, ex.args)
-			ex.marks.MarkCall(e, c, whole)
+			m.node.Slow.EndCall(c, began)
+			m.marks.ExpectMark(cmd, m.args)
+			m.marks.MarkCall(e, c, whole)
 		}
-		answer = ex.appendReply(answer)
+		answer = m.appendReply(answer)
 		if !whole {
 			continue
 		}
@@ -188,27 +172,28 @@ func (ex *executor) runBatch(e *wire.Entry, b *Request, answer []byte) []byte {
 }
 
 // setClient makes the call run for the client of a batch.
-func (ex *executor) setClient(b *Request) {
-	c := &ex.call
+func (m *Machine) setClient(b *wire.Batch, client uint64) {
+	c := &m.call
 	c.DB.Select(b.DB)
 	c.NoTouch = b.Has(wire.FlagNoTouch)
-	c.Origin, c.Node = b.Client, b.Origin
-	c.Budget = ex.host.NewBudget(0)
-	c.Budget.Unread = ex.unread
-	ex.out.SetProto(b.Proto())
+	c.Origin, c.Node = client, b.Origin
+	c.Budget = command.Budget{Node: m.keys, Copied: true}
+	c.Budget.BeginBatch()
+	c.Budget.Unread = m.unread
+	m.out.SetProto(b.Proto())
 }
 
-// prepareCall sets up the call for the command in ex.args. If that is refused, it writes the error and returns nil.
-func (ex *executor) prepareCall(e *wire.Entry, b *Request) *command.Command {
-	c := &ex.call
+// prepareCall sets up the call for the command in m.args. If that is refused, it writes the error and returns nil.
+func (m *Machine) prepareCall(e *wire.Entry, b *wire.Batch) *command.Command {
+	c := &m.call
 	c.Rand = command.NewRand(e.Seed)
 	e.Seed += wire.SeedStep
-	cmd, err := ex.resolve(b)
+	cmd, err := m.resolve(b)
 	if err != nil {
-		ex.out.Error(err)
+		m.out.Error(err)
 		return nil
 	}
-	c.Cmd, c.Args = cmd, ex.args
+	c.Cmd, c.Args = cmd, m.args
 	// A command gets an independent sequence, unless all replicas must draw the same numbers for it.
 	// Such writes draw at most one number per key, so they are unbiased without a fork.
 	if !cmd.Is(command.Write) || cmd.Is(command.Chooses) { // SPOP is logged as its effects
@@ -217,17 +202,17 @@ func (ex *executor) prepareCall(e *wire.Entry, b *Request) *command.Command {
 	return cmd
 }
 
-// resolve returns the command in ex.args, or the error that refuses it.
-func (ex *executor) resolve(b *Request) (*command.Command, error) {
-	if err := wire.RefusalError(ex.args); err != nil {
+// resolve returns the command in m.args, or the error that refuses it.
+func (m *Machine) resolve(b *wire.Batch) (*command.Command, error) {
+	if err := wire.RefusalError(m.args); err != nil {
 		return nil, err
 	}
-	cmd, err := ex.host.Table.Resolve(ex.args)
+	cmd, err := m.node.Table.Resolve(m.args)
 	switch {
 	case err != nil:
 		return nil, err
 	case cmd.Run == nil:
-		return nil, protocol.UnknownCommand(ex.args)
+		return nil, protocol.UnknownCommand(m.args)
 	case b.Has(wire.FlagNoMemory) && cmd.Is(command.DenyOOM):
 		return nil, protocol.ErrOOM
 	}
@@ -235,22 +220,22 @@ func (ex *executor) resolve(b *Request) (*command.Command, error) {
 }
 
 // appendReply moves the reply of the last command to the end of answer.
-func (ex *executor) appendReply(answer []byte) []byte {
-	if b := &ex.call.Budget; b.Cut {
+func (m *Machine) appendReply(answer []byte) []byte {
+	if b := &m.call.Budget; b.Cut {
 		b.Cut = false
-		ex.out.Truncate(0)
-		ex.out.Error(wire.ErrUnknownOutcome)
+		m.out.Truncate(0)
+		m.out.Error(wire.ErrUnknownOutcome)
 	}
-	return flatten(&ex.out, answer)
+	return Flatten(&m.out, answer)
 }
 
 // replayEffects runs the commands of effects.
-func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
-	c := &ex.call
+func (m *Machine) replayEffects(e *wire.Entry, d *pack.Reader) {
+	c := &m.call
 	c.DB.MuteLookups(true) // the leader counted them when it ran the commands
 	defer c.DB.MuteLookups(false)
-	if ex.observers.hold() {
-		defer ex.observers.release(true)
+	if m.observers.hold() {
+		defer m.observers.release(true)
 	}
 	effects := engine.ReadEffects(d.Rest)
 	held := 0 // effects since the stripes were locked
@@ -263,21 +248,21 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 				c.DB.Unlock()
 				held = 0
 			}
-			ex.replayEviction(e, effect)
+			m.replayEviction(e, effect)
 			continue
 		}
 		if held == 0 {
 			c.DB.LockAll()
 		}
 		for _, args := range effect.Commands {
-			cmd, err := ex.host.Table.Resolve(args)
+			cmd, err := m.node.Table.Resolve(args)
 			if err != nil || cmd.Run == nil {
 				continue
 			}
 			c.Cmd, c.Args, c.Now, c.Rand = cmd, args, effect.Now, command.NewRand(effect.Seed)
-			ex.marks.ExpectMark(cmd, args)
-			ex.host.Engine.Replay(c)
-			ex.out.Truncate(0)
+			m.marks.ExpectMark(cmd, args)
+			m.node.Engine.Replay(c)
+			m.out.Truncate(0)
 		}
 		if held++; held == MaxLockedCommands || c.DB.CompressionPending() {
 			c.DB.Unlock()
@@ -285,30 +270,29 @@ func (ex *executor) replayEffects(e *wire.Entry, d *pack.Reader) {
 		}
 	}
 	if effects.Err != nil {
-		panic(fmt.Errorf("internal error: partition %d: %w", ex.p, effects.Err))
+		panic(fmt.Errorf("internal error: partition %d: %w", m.p, effects.Err))
 	}
-	if ex.out.Shrink(wire.MaxEntry); held > 0 {
+	if m.out.Shrink(wire.MaxEntry); held > 0 {
 		c.DB.Unlock()
 	}
 }
 
 // releaseEntry drops the scratch slices that point into the last entry, which would keep all of it in memory.
-// It must be called with applyMu held.
-func (ex *executor) releaseEntry() {
-	ex.args, ex.call.Keys, ex.call.Events = wire.Emptied(ex.args), wire.Emptied(ex.call.Keys), wire.Emptied(ex.call.Events)
-	ex.call.ForgetArgs()
-	ex.prefetch.begin(pack.Reader{})
+func (m *Machine) releaseEntry() {
+	m.args, m.call.Keys, m.call.Events = wire.Emptied(m.args), wire.Emptied(m.call.Keys), wire.Emptied(m.call.Events)
+	m.call.ForgetArgs()
+	m.prefetch.begin(pack.Reader{})
 }
 
-// appendEvicted adds a victim to effects: a DEL without a time. Its seed is the cause, which only diagnostics use.
-func appendEvicted(effects []byte, version uint8, db int, key []byte, cause store.Cause) []byte {
+// AppendEvicted adds a victim to effects: a DEL without a time. Its seed is the cause, which only diagnostics use.
+func AppendEvicted(effects []byte, version uint8, db int, key []byte, cause store.Cause) []byte {
 	e := protocol.Entry{Version: version, Seed: uint64(cause), DB: uint32(db), Commands: [][][]byte{{[]byte("DEL"), key}}}
 	return pack.AppendBytes(effects, protocol.AppendEntry(nil, &e))
 }
 
-// replayEviction deletes the victims in an effect of appendEvicted. It locks only the stripe of each.
-func (ex *executor) replayEviction(e *wire.Entry, effect *protocol.Entry) {
-	db := ex.call.DB
+// replayEviction deletes the victims in an effect of AppendEvicted. It locks only the stripe of each.
+func (m *Machine) replayEviction(e *wire.Entry, effect *protocol.Entry) {
+	db := m.call.DB
 	for _, args := range effect.Commands {
 		db.LockKey(args[1])
 		db.Begin(e.Now, true)
@@ -319,36 +303,36 @@ func (ex *executor) replayEviction(e *wire.Entry, effect *protocol.Entry) {
 }
 
 // replayAtomic is runBatch for an atomic batch.
-func (ex *executor) replayAtomic(e *wire.Entry, b *Request, answer []byte) []byte {
-	ex.prefetch.skip(b.Count)
-	ex.call.DB.LockAll()
-	defer ex.call.DB.Unlock()
-	if ex.observers.hold() {
-		defer ex.observers.release(true)
+func (m *Machine) replayAtomic(e *wire.Entry, b *wire.Batch, client uint64, answer []byte) []byte {
+	m.prefetch.skip(b.Count)
+	m.call.DB.LockAll()
+	defer m.call.DB.Unlock()
+	if m.observers.hold() {
+		defer m.observers.release(true)
 	}
-	return ex.runAtomic(e, b, answer, func(c *engine.Call) {
-		ex.host.Engine.Replay(c)
-		ex.marks.MarkCall(e, c, true)
+	return m.runAtomic(e, b, client, answer, func(c *engine.Call) {
+		m.node.Engine.Replay(c)
+		m.marks.MarkCall(e, c, true)
 	})
 }
 
 // runAtomic runs the commands of an atomic batch, whose stripes are locked, and appends their replies.
-func (ex *executor) runAtomic(e *wire.Entry, b *Request, answer []byte, run func(*engine.Call)) []byte {
+func (m *Machine) runAtomic(e *wire.Entry, b *wire.Batch, client uint64, answer []byte, run func(*engine.Call)) []byte {
 	if b.Has(wire.FlagNoMemory) {
 		return append(answer, wire.Refuse(b.Count, protocol.ErrOOM)...)
 	}
-	ex.setClient(b)
-	ex.out.Array(b.Count - 1)
-	answer = flatten(&ex.out, answer)
+	m.setClient(b, client)
+	m.out.Array(b.Count - 1)
+	answer = Flatten(&m.out, answer)
 	for d := (pack.Reader{Rest: b.Body[len(wire.BeginAtomic):]}); d.More(); {
-		ex.args = wire.ReadArgs(&d, ex.args)
-		if cmd := ex.prepareCall(e, b); cmd != nil {
-			ex.marks.ExpectMark(cmd, ex.args)
-			began := ex.host.Slow.BeginCall(&ex.call)
-			run(&ex.call)
-			ex.host.Slow.EndCall(&ex.call, began)
+		m.args = wire.ReadArgs(&d, m.args)
+		if cmd := m.prepareCall(e, b); cmd != nil {
+			m.marks.ExpectMark(cmd, m.args)
+			began := m.node.Slow.BeginCall(&m.call)
+			run(&m.call)
+			m.node.Slow.EndCall(&m.call, began)
 		}
-		answer = ex.appendReply(answer)
+		answer = m.appendReply(answer)
 	}
 	return answer
 }

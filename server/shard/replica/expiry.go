@@ -42,7 +42,9 @@ func (run *Run) beginExpiryWatch(db *store.DB) {
 	}
 }
 
-func (run *Run) endExpiryWatch(db *store.DB) { run.sawExpiry = db.EndExpiryWatch() || run.sawExpiry }
+func (run *Run) endExpiryWatch(db *store.DB) {
+	run.draft.SawExpiry = db.EndExpiryWatch() || run.draft.SawExpiry
+}
 
 // ExpiryLags reports whether data may have expired more than grace ms ago, and this node can have it deleted now.
 func (r *Replica) ExpiryLags(grace int64) bool {

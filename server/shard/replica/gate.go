@@ -30,6 +30,13 @@ func (r *Replica) shutGate(why gateReason) {
 	r.state.setHidden(was | why)
 }
 
+// beginHiding shuts the gate for a change that readers must not see. The caller must not hold mu.
+func (r *Replica) beginHiding() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.shutGate(speculating)
+}
+
 // openGate clears reasons. If none is left, it runs the waiting reads.
 func (r *Replica) openGate(why gateReason) {
 	r.mu.Lock()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
-	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -67,7 +66,7 @@ func (h *heldReplies) keep(origin, seq uint64, answer []byte) {
 	o.answers[seq] = answer
 }
 
-// look returns an answer that is valid while the caller holds applyMu.
+// look returns an answer that is valid until the machine next changes.
 func (h *heldReplies) look(origin, seq uint64) (verdict, []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -84,7 +83,7 @@ func (h *heldReplies) look(origin, seq uint64) (verdict, []byte) {
 	return fresh, nil
 }
 
-// collect drops the answers that a receipt covers. It must be called with applyMu held.
+// collect drops the answers that a receipt covers.
 func (h *heldReplies) collect(origin uint64, receipt wire.Receipt) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,29 +104,31 @@ func (o *heldByOrigin) collect(spans []wire.Span) {
 	}
 }
 
-// detach lets the answers be dropped without applyMu.
+// detach lets the answers be dropped while the machine is in use.
 func (o *heldByOrigin) detach() {
 	for _, answer := range o.answers { // order: they are independent
 		bufpool.Detach(answer)
 	}
 }
 
-// holds reports whether any answer awaits a receipt from origin.
-func (h *heldReplies) holds(origin uint64) bool {
+// HoldsReplies reports whether any answer awaits a receipt from origin.
+func (m *Machine) HoldsReplies(origin uint64) bool {
+	h := &m.replies.held
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.origins[origin] != nil && len(h.origins[origin].answers) > 0
 }
 
-// age records that the partition has had a leader for one more tick, and drops the answers of origins that are gone.
+// AgeReplies records for how much longer the partition has had a leader, and drops the answers of origins that are gone.
 // Their numbers are remembered for the latest maxOrigins origins, because a paused node may still retry.
-func (h *heldReplies) age() {
+func (m *Machine) AgeReplies(elapsed time.Duration) {
+	h := &m.replies.held
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var oldest uint64
 	var longest time.Duration
 	for origin, o := range h.origins { // order: any of the oldest will do
-		if o.silence += host.TickInterval; o.silence > longest {
+		if o.silence += elapsed; o.silence > longest {
 			oldest, longest = origin, o.silence
 		}
 		if o.silence >= originGone && len(o.answers) > 0 {
@@ -184,8 +185,8 @@ func (h *heldReplies) read(d *pack.Reader) {
 }
 
 // HeldReplies returns the number and the total size of the answers that await a receipt. Shared bytes count once.
-func (r *Replica) HeldReplies() (count, size int) {
-	h := &r.exec.replies.held
+func (m *Machine) HeldReplies() (count, size int) {
+	h := &m.replies.held
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	seen := map[*byte]bool{}
@@ -202,8 +203,8 @@ func (r *Replica) HeldReplies() (count, size int) {
 }
 
 // applyReceipt is runBatch for a receipt. It needs no rollback, because a receipt is true even if it never commits.
-func (ex *executor) applyReceipt(b *Request) {
-	ex.prefetch.skip(b.Count)
+func (m *Machine) applyReceipt(b *wire.Batch) {
+	m.prefetch.skip(b.Count)
 	word := pack.Reader{Rest: b.Body[len(wire.ReceiptPrefix):]}
-	ex.replies.held.collect(b.Origin, wire.ReadReceipt(&pack.Reader{Rest: word.Bytes()}))
+	m.replies.held.collect(b.Origin, wire.ReadReceipt(&pack.Reader{Rest: word.Bytes()}))
 }

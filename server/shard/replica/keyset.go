@@ -156,3 +156,11 @@ func IsPlainRead(cmd *command.Command) bool {
 func (s *KeySet) Merge(other KeySet) {
 	s.hashes, s.all = append(s.hashes, other.hashes...), s.all || other.all
 }
+
+// changedKeys returns the sorted keys that an entry may change.
+func changedKeys(table *command.Table, e *wire.Entry) (keys KeySet) {
+	keys.AddEntry(table, e)
+	slices.Sort(keys.hashes)
+	keys.hashes = slices.Compact(keys.hashes)
+	return keys
+}

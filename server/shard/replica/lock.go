@@ -29,14 +29,14 @@ func (run *Run) Take(match func(*Turn) bool) *Turn {
 
 // HasReply reports whether a turn has run in an earlier entry, so that Execute will not run it.
 func (run *Run) HasReply(x *Turn) bool {
-	known, _ := run.replica.exec.lookUpReply(run.s, x.request)
-	return known != fresh
+	_, known := run.s.changes.Lookup(&x.request.Batch)
+	return known
 }
 
 // Yield releases applyMu while it calls wait. An operation that needs the committed state may roll the run back
 // meanwhile, and Yield then returns false.
 func (run *Run) Yield(wait func()) (open bool) {
-	if run.s.savepoint == nil {
+	if run.s.changes.Savepoint() == nil {
 		return false
 	}
 	run.replica.speculated.Store(run.s)
@@ -45,13 +45,13 @@ func (run *Run) Yield(wait func()) (open bool) {
 	wait()
 	run.replica.applyMu.Lock()
 	run.Resume()
-	return run.s.savepoint != nil
+	return run.s.changes.Savepoint() != nil
 }
 
 // Enter lets another goroutine use a run that is in Yield, until Leave. It returns false after a rollback.
 // now is the time of the transaction's home, or 0.
 func (run *Run) Enter(now int64) bool {
-	if run.replica.applyMu.Lock(); run.s.savepoint == nil {
+	if run.replica.applyMu.Lock(); run.s.changes.Savepoint() == nil {
 		run.Leave()
 		return false
 	}
@@ -86,12 +86,12 @@ func (run *Run) Pause() {
 func (run *Run) Hide(keys KeySet) { run.s.hide(keys) }
 
 // Now returns the time of the run in ms.
-func (run *Run) Now() int64 { return run.entry.Now }
+func (run *Run) Now() int64 { return run.draft.Entry.Now }
 
 // AdvanceTime moves the time of the run forward to now.
 func (run *Run) AdvanceTime(now int64) {
-	if now > run.entry.Now {
-		run.entry.Now = now
+	if now > run.draft.Entry.Now {
+		run.draft.Entry.Now = now
 		run.replica.Clock.latestRunTime.Store(now)
 	}
 }
@@ -102,12 +102,12 @@ func (run *Run) Lend(now int64) bool {
 	if run.Now() != now || expiry && run.s.readOnly {
 		return false
 	}
-	run.sawExpiry = run.sawExpiry || expiry
+	run.draft.SawExpiry = run.draft.SawExpiry || expiry
 	return true
 }
 
 // Size returns the bytes of the run's effects.
-func (run *Run) Size() int { return len(run.effects) }
+func (run *Run) Size() int { return len(run.draft.Effects) }
 
 // BuildsOnUncommitted reports whether an earlier entry is still in flight. It does not need applyMu.
 func (run *Run) BuildsOnUncommitted() bool {
@@ -124,16 +124,17 @@ func (run *Run) Aborted() bool { return run.aborted }
 
 // Prepare makes the run log a prepare entry. The partition then stays locked until Finish.
 func (run *Run) Prepare(id wire.TxID) {
-	run.entry.Kind, run.header = wire.KindPrepare, binary.AppendUvarint(id.Append(nil), run.replica.Term())
+	run.draft.SetKind(wire.KindPrepare, binary.AppendUvarint(id.Append(nil), run.replica.Term()))
 }
 
 // Decide makes the run's entry commit a transaction that the listed partitions have prepared.
 func (run *Run) Decide(id wire.TxID, prepared []int) {
-	run.entry.Kind, run.header = wire.KindDecide, binary.AppendUvarint(id.Append(nil), uint64(len(prepared)))
+	header := binary.AppendUvarint(id.Append(nil), uint64(len(prepared)))
 	for _, p := range prepared {
-		run.header = binary.AppendUvarint(run.header, uint64(p))
+		header = binary.AppendUvarint(header, uint64(p))
 	}
+	run.draft.SetKind(wire.KindDecide, header)
 }
 
 // MayBeWaiting reports whether the partition is locked by a transaction that may wait for other partitions.
-func (r *Replica) MayBeWaiting() bool { return r.ledger.unprepared.Load() }
+func (r *Replica) MayBeWaiting() bool { return r.unprepared.Load() }

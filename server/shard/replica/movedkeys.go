@@ -23,8 +23,8 @@ const (
 	movedMark   = 'm'
 )
 
-// appendMovedKey encodes an entry whose stripe is locked. It skips one that is gone or whose tags were invalidated.
-func appendMovedKey(b []byte, db *store.DB, name store.EntryName) []byte {
+// AppendMovedKey encodes an entry whose stripe is locked. It skips one that is gone or whose tags were invalidated.
+func AppendMovedKey(b []byte, db *store.DB, name store.EntryName) []byte {
 	encode := func(form byte, expireAt int64, val []byte) []byte {
 		b = pack.AppendBytes(binary.AppendUvarint(append(b, form), uint64(name.DB)), name.Key)
 		return pack.AppendBytes(binary.AppendUvarint(b, uint64(expireAt)), val)
@@ -51,12 +51,12 @@ func appendMovedKey(b []byte, db *store.DB, name store.EntryName) []byte {
 }
 
 // storeMovedKey stores the next key of d while the partition is locked. imported is set for a key of another partition.
-func (ex *executor) storeMovedKey(d *pack.Reader, imported bool) {
+func (m *Machine) storeMovedKey(d *pack.Reader, imported bool) {
 	form, n, key, expireAt, val := d.Byte(), int(d.Uvarint()), d.Bytes(), int64(d.Uvarint()), d.Bytes()
 	if d.Bad {
 		return
 	}
-	db := ex.db
+	db := m.db
 	db.Select(n)
 	db.Begin(0, false)
 	ok := true
@@ -73,38 +73,38 @@ func (ex *executor) storeMovedKey(d *pack.Reader, imported bool) {
 			db.PutLeased(key, &l, val)
 		}
 	case movedMark:
-		var m store.Mark
-		if m, ok = store.ReadMark(val); imported {
-			m = ex.marks.Adopt(n, key, m)
+		var mark store.Mark
+		if mark, ok = store.ReadMark(val); imported {
+			mark = m.marks.Adopt(n, key, mark)
 		}
-		db.SetMark(key, m, expireAt)
+		db.SetMark(key, mark, expireAt)
 	default:
-		s := ex.host.Settings().ForStoredData()
+		s := m.node.Settings().ForStoredData()
 		l := rdb.Loader{DB: db, Key: key, ExpireAt: expireAt, Packing: s.Packing()}
 		p, err := rdb.Open(val)
 		ok = err == nil && p.Load(rdb.Limits{String: int(s.MaxString), Carried: true}, l) == nil
 	}
 	if !ok {
-		panic(fmt.Errorf("internal error: partition %d cannot store a moved key: %w", ex.p, wire.ErrMalformed))
+		panic(fmt.Errorf("internal error: partition %d cannot store a moved key: %w", m.p, wire.ErrMalformed))
 	}
 }
 
 // importKeys applies the rest of an import entry.
-func (ex *executor) importKeys(rules *layout.Rules, d *pack.Reader) {
-	ex.db.SetRules(rules)
+func (m *Machine) importKeys(rules *layout.Rules, d *pack.Reader) {
+	m.db.SetRules(rules)
 	number := d.Uvarint()
-	ex.db.EachLedger(func(l *store.Ledger) { l.Raise(number) })
+	m.db.EachLedger(func(l *store.Ledger) { l.Raise(number) })
 	for d.More() && !d.Bad {
-		ex.db.LockAll()
-		ex.storeMovedKey(d, true)
-		ex.db.Unlock()
+		m.db.LockAll()
+		m.storeMovedKey(d, true)
+		m.db.Unlock()
 	}
 }
 
 // adoptRules deletes the keys that belong to another partition. The only partition moves them between its own stripes
 // instead, so that a split need not move them.
-func (ex *executor) adoptRules(rules *layout.Rules) {
-	db := ex.db
+func (m *Machine) adoptRules(rules *layout.Rules) {
+	db := m.db
 	defer db.SetRules(rules)
 	if db.Layout().Rules().Equal(rules) || db.Layout().MaxCount() == 1 {
 		return
@@ -113,56 +113,57 @@ func (ex *executor) adoptRules(rules *layout.Rules) {
 	for batch := range db.Misplaced(rules) {
 		for _, name := range batch {
 			if db.LockAll(); db.Layout().Single() {
-				moved = appendMovedKey(moved[:0], db, name)
+				moved = AppendMovedKey(moved[:0], db, name)
 			}
 			if db.DropEntry(name); len(moved) > 0 {
-				db.WithRules(rules, func() { ex.storeMovedKey(&pack.Reader{Rest: moved}, false) })
+				db.WithRules(rules, func() { m.storeMovedKey(&pack.Reader{Rest: moved}, false) })
 			}
 			db.Unlock()
 		}
 	}
 }
 
-func appendMove(b []byte, attempt uint64, rules *layout.Rules) []byte {
+// AppendMove appends the start of an import or settle entry.
+func AppendMove(b []byte, attempt uint64, rules *layout.Rules) []byte {
 	return pack.AppendBytes(binary.AppendUvarint(b, attempt), rules.String())
 }
 
-func (r *Replica) readMove(d *pack.Reader) (attempt uint64, rules *layout.Rules) {
+func (m *Machine) readMove(d *pack.Reader) (attempt uint64, rules *layout.Rules) {
 	attempt = d.Uvarint()
 	rules, err := layout.ParseRules(d.Text())
 	if err != nil {
 		d.Fail()
 	}
-	if own := r.host.Colocation().Rules; own.Equal(rules) {
+	if own := m.node.Cluster.Colocation().Rules; own.Equal(rules) {
 		return attempt, own // the store compares pointers first
 	}
 	return attempt, rules
 }
 
-// applyMove applies an import or settle entry, unless its attempt has been settled. It must be called with applyMu held.
-func (r *Replica) applyMove(e *wire.Entry, d *pack.Reader) {
-	attempt, rules := r.readMove(d)
-	if d.Bad || attempt <= r.settled.Load() {
+// applyMove applies an import or settle entry, unless its attempt has been settled.
+func (m *Machine) applyMove(e *wire.Entry, d *pack.Reader) {
+	attempt, rules := m.readMove(d)
+	if d.Bad || attempt <= m.settled.Load() {
 		return
 	}
-	if r.exec.begin(e); e.Kind == wire.KindImport {
-		r.exec.importKeys(rules, d)
+	if m.begin(e); e.Kind == wire.KindImport {
+		m.importKeys(rules, d)
 		return
 	}
-	r.exec.adoptRules(rules)
+	m.adoptRules(rules)
 	for d.More() && !d.Bad {
-		if db, switched := int(d.Uvarint()), d.Uvarint(); switched > r.settled.Load() {
-			r.exec.flush(*e, db)
+		if db, switched := int(d.Uvarint()), d.Uvarint(); switched > m.settled.Load() {
+			m.flush(*e, db)
 		}
 	}
-	r.settled.Store(attempt)
+	m.settled.Store(attempt)
 }
 
 // flush runs FLUSHDB as a part of entry e, so that client-side caches, watches and mirrors follow.
-func (ex *executor) flush(e wire.Entry, db int) {
+func (m *Machine) flush(e wire.Entry, db int) {
 	flush := wire.Batch{Flags: wire.FlagWrites, DB: db}
 	flush.Add([][]byte{[]byte("FLUSHDB"), []byte("ASYNC")})
 	e.Body = flush.Append(nil)
 	flush.Recycle()
-	ex.eachBatch(&e, func(_ int, b *Request) { ex.runBatch(&e, b, nil) })
+	m.eachBatch(&e, func(_ int, b *wire.Batch) { m.runBatch(&e, b, 0, nil) })
 }

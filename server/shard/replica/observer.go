@@ -11,7 +11,7 @@ import (
 
 // Observer receives a replica's committed changes in log order. Feeds, mirrors and verification are observers.
 type Observer interface {
-	// Observe is called with the mutex of Observers held, and often with applyMu and stripes too. It must not block, lock a
+	// Observe is called with the mutex of Observers held, and often while the machine is changing and stripes are locked. It must not block, lock a
 	// stripe or call the replica.
 	Observe(Change)
 }
@@ -40,12 +40,7 @@ type Change struct {
 	Err        error
 }
 
-// Reasons to end a subscription.
-var (
-	errLeadershipLost = errors.New("this node no longer leads the partition")
-	errResynced       = errors.New("this node is resyncing its data")
-	errLargeValue     = errors.New("a value that was renamed or copied to the partition is too large to send as one change")
-)
+var errLargeValue = errors.New("a value that was renamed or copied to the partition is too large to send as one change")
 
 // maxRecordBuffer is the largest buffer that is kept between records.
 const maxRecordBuffer = 64 << 10
@@ -69,7 +64,7 @@ type observation struct {
 	observer Observer
 }
 
-// Add registers an observer. For Written, it must be called within WithCommitted.
+// Add registers an observer. For Written, it must be called while the keyspace has only committed writes.
 func (o *Observers) Add(kinds ChangeKind, observer Observer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -92,7 +87,7 @@ func (o *Observers) Record(write []byte) {
 		return
 	}
 	if write == nil {
-		o.interrupt(errLargeValue)
+		o.Interrupt(errLargeValue)
 		return
 	}
 	o.mu.Lock()
@@ -105,14 +100,15 @@ func (o *Observers) Record(write []byte) {
 	}
 }
 
-// notify delivers a change, and reports whether any observer received it.
-func (o *Observers) notify(c Change) bool {
+// Notify delivers a change, and reports whether any observer received it.
+func (o *Observers) Notify(c Change) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.deliver(c)
 }
 
-func (o *Observers) interrupt(why error) {
+// Interrupt ends the subscriptions of the observers that asked for Interrupted.
+func (o *Observers) Interrupt(why error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.deliver(Change{Kind: Interrupted, Err: why})

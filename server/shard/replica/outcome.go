@@ -24,20 +24,16 @@ const CoordinatorLost = 2 * time.Second
 
 // HasPrepared reports whether a transaction is prepared here.
 func (r *Replica) HasPrepared(id wire.TxID) bool {
-	x := r.ledger.prepared.Load()
+	x := r.prepared.Load()
 	return x != nil && x.id == id
 }
 
 // HasDecided reports whether id is the last transaction that this home has committed with partition p.
-func (r *Replica) HasDecided(id wire.TxID, p int) bool {
-	r.ledger.txMu.Lock()
-	defer r.ledger.txMu.Unlock()
-	return r.ledger.committed[p] == id
-}
+func (r *Replica) HasDecided(id wire.TxID, p int) bool { return r.machine.HasDecided(id, p) }
 
 // Finish logs the outcome of a transaction, if it is prepared here.
 func (r *Replica) Finish(id wire.TxID, committed bool) {
-	if x := r.ledger.prepared.Load(); x != nil && x.id == id {
+	if x := r.prepared.Load(); x != nil && x.id == id {
 		r.proposeFinish(x, committed)
 	}
 }
@@ -49,7 +45,7 @@ const (
 
 // askOutcome asks the home about a transaction that has been prepared here for a while.
 func (r *Replica) askOutcome(now int64) {
-	x := r.ledger.prepared.Load()
+	x := r.prepared.Load()
 	if x == nil || !r.Leads() || x.finishing.Load() || now-x.since < askOutcomeAfter || now-x.asked < askOutcomeAgain {
 		return
 	}
@@ -67,7 +63,7 @@ func (r *Replica) askOutcome(now int64) {
 // homeIsDown reports whether the partition is held by a prepared transaction whose home has no
 // majority, or has not answered for longer than an election takes.
 func (r *Replica) homeIsDown(now int64) bool {
-	x := r.ledger.prepared.Load()
+	x := r.prepared.Load()
 	if x == nil {
 		return false
 	}
@@ -77,10 +73,10 @@ func (r *Replica) homeIsDown(now int64) bool {
 
 // Undecided reports whether a transaction is prepared here. Its home may already have acknowledged it, although no
 // applied index covers its changes.
-func (r *Replica) Undecided() bool { return r.ledger.prepared.Load() != nil }
+func (r *Replica) Undecided() bool { return r.prepared.Load() != nil }
 
 // PreparedChanges reports whether a prepared transaction may change a key.
 func (r *Replica) PreparedChanges(key []byte) bool {
-	x := r.ledger.prepared.Load()
+	x := r.prepared.Load()
 	return x != nil && x.keys.has(key)
 }

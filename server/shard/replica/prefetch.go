@@ -28,8 +28,8 @@ func (w *keyPrefetch) skip(n int) {
 }
 
 // fetchKeys prefetches the next keys. No stripe may be locked.
-func (ex *executor) fetchKeys() {
-	w := &ex.prefetch
+func (m *Machine) fetchKeys() {
+	w := &m.prefetch
 	n := 0
 	for n < len(w.keys) {
 		key := w.next()
@@ -40,7 +40,7 @@ func (ex *executor) fetchKeys() {
 		n++
 	}
 	if w.left = max(n, 1); n > 1 { // one is not worth it
-		ex.call.DB.Prefetch(w.keys[:n])
+		m.call.DB.Prefetch(w.keys[:n])
 	}
 	clear(w.keys[:n])
 }

@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 func TestPrefetchSeesAllKeysInOrder(t *testing.T) {
 	var body []byte
 	key := 0
 	for _, commands := range []int{3, 1, 20} {
-		b := new(Request)
+		b := new(wire.Batch)
 		for range commands {
 			b.Add([][]byte{[]byte("SET"), fmt.Appendf(nil, "k%d", key), []byte("value")})
 			key++
@@ -38,7 +39,7 @@ func TestPrefetchSeesAllKeysInOrder(t *testing.T) {
 }
 
 func TestPrefetchOfATruncatedEntry(t *testing.T) {
-	b := new(Request)
+	b := new(wire.Batch)
 	b.Add([][]byte{[]byte("PING")})
 	b.Add([][]byte{[]byte("GET"), []byte("key")})
 	body := b.Append(nil)

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/cluster"
@@ -12,23 +10,10 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// txLedger is a partition's state of cross-partition transactions.
-type txLedger struct {
-	// prepared is the transaction that is prepared here and not finished, or nil. It is part of the replicated
-	// state, and changes with applyMu held.
-	prepared atomic.Pointer[preparedTx]
-
-	unprepared atomic.Bool // a transaction runs here that may wait for other partitions
-
-	txMu      sync.Mutex
-	committed map[int]wire.TxID // guarded by txMu; replicated; the last transaction that this home committed with each partition
-}
-
-// preparedTx is a transaction that is prepared here. Its effects are applied when it commits.
+// preparedTx is a transaction that is prepared here. The state machine holds its effects.
 type preparedTx struct {
-	id    wire.TxID
-	entry []byte // guarded by applyMu; the prepare entry
-	keys  KeySet // sorted; the keys that its effects may change
+	id   wire.TxID
+	keys KeySet // sorted; the keys that its effects may change
 
 	served    []*Request   // guarded by applyMu; this leader's blocking calls that it has served
 	since     int64        // ms; when this node learned of it
@@ -40,49 +25,39 @@ type preparedTx struct {
 	view    txView               // guarded by the replica's mu; see readonly_prepared.go
 }
 
-// keepPrepared records a prepared transaction. If this node proposed the entry as pr, the blocking calls
+// keepPrepared records the machine's prepared transaction. If this node proposed the entry as pr, the blocking calls
 // that the transaction has served move from pr to the record, where they wait for the outcome.
-func (r *Replica) keepPrepared(e *wire.Entry, pr *proposal) {
-	id, _, d := e.Tx()
-	x := &preparedTx{id: id, entry: host.Retain(e.Raw), keys: r.keysAfterAnswers(d), since: clock.Steady()}
+func (r *Replica) keepPrepared(pr *proposal) {
+	e := wire.MustReadEntry(r.machine.Prepared())
+	id, _, _ := e.Tx()
+	x := &preparedTx{id: id, keys: changedKeys(r.host.Table, &e), since: clock.Steady()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if pr != nil {
 		x.served = extractRequests(&pr.requests, func(b *Request) bool { return b.turn == nil })
 	}
-	r.ledger.prepared.Store(x)
+	r.prepared.Store(x)
 	if r.state.fire(onPrepared); r.Leads() {
 		r.shutGate(undecided)
 	}
 }
 
-// keysAfterAnswers returns the keys changed by an entry's effects. d is at the answers that precede them.
-func (r *Replica) keysAfterAnswers(d pack.Reader) (keys KeySet) {
-	keys.addLoggedEffects(r.host.Table, d)
-	slices.Sort(keys.hashes)
-	keys.hashes = slices.Compact(keys.hashes)
-	return keys
-}
-
-// finishes returns the prepared transaction that an entry finishes, or nil if there is none.
-func (r *Replica) finishes(e *wire.Entry) (x *preparedTx, committed bool) {
-	if e.Kind != wire.KindFinish {
-		return nil, false
+// finishedBy returns x if e is its finish entry, and otherwise nil. x may be nil.
+func (x *preparedTx) finishedBy(e *wire.Entry) (_ *preparedTx, committed bool) {
+	if x != nil && e.Kind == wire.KindFinish {
+		if id, _, d := e.Tx(); id == x.id {
+			return x, d.Byte() != 0
+		}
 	}
-	d := pack.Reader{Rest: e.Body}
-	id, committed := wire.ReadTxID(&d), d.Byte() != 0
-	if x = r.ledger.prepared.Load(); x == nil || x.id != id {
-		return nil, false
-	}
-	return x, committed
+	return nil, false
 }
 
 // finish applies or discards the effects of a prepared transaction. It must be called with applyMu held.
-func (r *Replica) finish(x *preparedTx, committed bool) error {
-	if err := r.applyOutcome(x, committed); err != nil {
+func (r *Replica) finish(x *preparedTx, committed bool, e *wire.Entry) error {
+	if err := r.applyOutcome(x, committed, e); err != nil {
 		return err
 	}
-	r.ledger.prepared.Store(nil)
+	r.prepared.Store(nil)
 	r.transition(onFinished)
 	var err error
 	if !committed {
@@ -92,33 +67,34 @@ func (r *Replica) finish(x *preparedTx, committed bool) error {
 	return nil
 }
 
-// applyOutcome is the part of finish that changes the keyspace. It leaves no speculation.
-func (r *Replica) applyOutcome(x *preparedTx, committed bool) error {
+// applyOutcome is the part of finish that changes the state machine. It leaves no speculation. finish is nil if the
+// outcome is known but cannot be logged.
+func (r *Replica) applyOutcome(x *preparedTx, committed bool, finish *wire.Entry) error {
 	r.setView(x, viewNone)
-	if s := r.speculated.Load(); s != nil && (!committed || s.readOnly) {
-		if err := r.rollBackTo(s); err != nil {
+	ahead := r.speculated.Load()
+	if ahead != nil && (!committed || ahead.readOnly) {
+		if err := r.rollBackTo(ahead); err != nil {
 			return err
 		}
+		ahead = nil
 	}
-	if !committed {
-		return nil
+	if committed {
+		r.History.recordTx(x.keys)
+		r.redoing.Add(1)
+		defer r.redoing.Add(1)
 	}
-	was := wire.MustReadEntry(x.entry)
-	d := was.Answers()
-	r.History.recordTx(x.keys)
-	if ahead := r.speculated.Load(); ahead != nil {
-		r.exec.remember(&was, &d)
-		r.Marks.MarkEffects(r.exec.db, &was, d)
+	if finish != nil {
+		r.machine.Apply(finish, nil)
+	} else if committed {
+		r.machine.CommitPrepared()
+	}
+	if ahead != nil {
 		if r.Leads() { // otherwise the new leader publishes them
 			r.releaseEvents(allRuns)
 		} else {
 			r.releaseEvents(len(ahead.committed))
 		}
 		r.dropSpeculation(ahead)
-	} else {
-		r.exec.begin(&was)
-		r.exec.remember(&was, &d)
-		r.redo(&was, &d)
 	}
 	return nil
 }
@@ -134,7 +110,7 @@ func (r *Replica) endServed(x *preparedTx, err error) {
 // proposeFinish logs the outcome of a prepared transaction.
 func (r *Replica) proposeFinish(x *preparedTx, committed bool) {
 	x.outcome.CompareAndSwap(nil, &committed)
-	if r.ledger.prepared.Load() != x || x.finishing.Swap(true) {
+	if r.prepared.Load() != x || x.finishing.Swap(true) {
 		return
 	}
 	r.mu.Lock()
@@ -152,25 +128,15 @@ func (r *Replica) proposeFinish(x *preparedTx, committed bool) {
 
 // leaveUndecided releases the calls that wait for a transaction whose outcome another leader will learn.
 func (r *Replica) leaveUndecided() {
-	if r.ledger.prepared.Load() == nil {
+	if r.prepared.Load() == nil {
 		return
 	}
 	r.host.Go(func() {
 		r.applyMu.Lock()
 		defer r.applyMu.Unlock()
-		if x := r.ledger.prepared.Load(); x != nil && !r.Leads() {
+		if x := r.prepared.Load(); x != nil && !r.Leads() {
 			r.endServed(x, cluster.ErrUnknown)
 		}
 	})
 	r.openGate(undecided)
-}
-
-// forgetTx clears the replicated state of transactions. It must be called with applyMu held.
-func (r *Replica) forgetTx() {
-	if x := r.ledger.prepared.Swap(nil); x != nil {
-		r.endServed(x, cluster.ErrUnknown)
-	}
-	r.ledger.txMu.Lock()
-	defer r.ledger.txMu.Unlock()
-	r.ledger.committed = nil
 }

@@ -32,7 +32,7 @@ type proposal struct {
 
 	speculation *speculation // of a run, or of an entry that was applied early
 	before      *preparedTx  // the undecided transaction that a read-only run ignores, or nil
-	early       *earlyEntry  // of a plain entry, once a run is queued behind it
+	early       *KeySet      // the keys of a plain entry, once a run is queued behind it
 	unchanged   []*Request   // guarded by the replica's mu; they have seen this run's effects, and changed nothing
 }
 
@@ -206,7 +206,7 @@ func (r *Replica) head(kind uint8, id uint64) wire.Entry {
 
 func (r *Replica) headAt(kind uint8, id uint64, now int64) wire.Entry {
 	s, version := r.host.Settings(), r.host.EntryVersion()
-	if version > 1 && r.exec.lastEntryVersion.Load() <= 1 {
+	if version > 1 && r.machine.EntryVersion() <= 1 {
 		now = max(now, r.Clock.latestTime()+1) // keys that expired under version 1 must not reappear
 	}
 	return wire.Entry{

@@ -203,13 +203,13 @@ func (rd *reader) resetOut(pooled bool) {
 	rd.out.SetPooled(pooled)
 }
 
-// appendReply is flatten for a pooled writer.
+// appendReply is Flatten for a pooled writer.
 func (rd *reader) appendReply(answer []byte) []byte {
 	reply, whole := rd.out.Bytes()
 	if whole && len(reply) > bufpool.Largest {
-		return flatten(&rd.out, answer)
+		return Flatten(&rd.out, answer)
 	}
-	answer = growAnswer(answer, binary.MaxVarintLen32+rd.out.Len())
+	answer = GrowAnswer(answer, binary.MaxVarintLen32+rd.out.Len())
 	if !whole {
 		return rd.out.AppendTo(binary.AppendUvarint(answer, uint64(rd.out.Len())))
 	}
@@ -283,7 +283,7 @@ func (r *Replica) answerQuickly(b *Request) bool {
 		rd.out.Reset(nil)
 		return false
 	}
-	b.Answer = flatten(&rd.out, b.Answer[:0])
+	b.Answer = Flatten(&rd.out, b.Answer[:0])
 	c.ForgetArgs()
 	return true
 }

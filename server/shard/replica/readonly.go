@@ -28,7 +28,7 @@ func (r *Replica) setReadOnly(on bool) {
 	if s := r.speculated.Load(); s != nil && r.hasRunsInFlight(s) {
 		r.host.Go(func() { r.rollBack(s, host.ErrLogFull) })
 	}
-	if x := r.ledger.prepared.Load(); x != nil && r.Leads() && r.viewIsOutdated(x) {
+	if x := r.prepared.Load(); x != nil && r.Leads() && r.viewIsOutdated(x) {
 		r.host.Go(func() { r.updateView(x) })
 	}
 	r.openGate(unapplied) // the transaction still locks the partitions that it has read; see txn/unlock.go
@@ -115,7 +115,7 @@ func (rn renewals) refusal() error {
 func (r *Replica) pendingRenewals() (rn renewals) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if x := r.ledger.prepared.Load(); x != nil && x.view != viewOutcome {
+	if x := r.prepared.Load(); x != nil && x.view != viewOutcome {
 		rn.sets = append(rn.sets, &x.keys)
 	}
 	for _, pr := range r.inflight {

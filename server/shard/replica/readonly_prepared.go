@@ -2,8 +2,6 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -43,7 +41,7 @@ func (r *Replica) setView(x *preparedTx, view txView) {
 // preparedWith returns the prepared transaction if it has the given view and nothing else shuts the gate.
 // It must be called with mu held.
 func (r *Replica) preparedWith(view txView) *preparedTx {
-	if x := r.ledger.prepared.Load(); x != nil && x.view == view && r.state.get().hidden == undecided {
+	if x := r.prepared.Load(); x != nil && x.view == view && r.state.get().hidden == undecided {
 		return x
 	}
 	return nil
@@ -69,20 +67,17 @@ func (r *Replica) updateView(x *preparedTx) {
 func (r *Replica) buildView(x *preparedTx) error {
 	r.applyMu.Lock()
 	defer r.applyMu.Unlock()
-	if r.ledger.prepared.Load() != x || !r.Leads() || r.host.Closed() || !r.viewIsOutdated(x) {
+	if r.prepared.Load() != x || !r.Leads() || r.host.Closed() || !r.viewIsOutdated(x) {
 		return nil
 	}
 	view, committed := viewBefore, false
 	if outcome := x.outcome.Load(); outcome != nil {
 		view, committed = viewOutcome, *outcome
 	}
-	if err := r.applyOutcome(x, committed); err != nil {
+	if err := r.applyOutcome(x, committed, nil); err != nil {
 		return err
 	}
 	if committed {
-		e := wire.MustReadEntry(x.entry)
-		head := x.entry[:len(x.entry)-len(e.Answers().Rest)]
-		x.entry = binary.AppendUvarint(slices.Clone(head), 0) // no answers and no effects
 		r.endServed(x, nil)
 	}
 	r.setView(x, view)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
-	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -30,17 +29,18 @@ type Shared struct {
 	Speculations SpeculationObserver // may be replaced before the node starts
 	ExpiryDue    chan struct{}       // signaled when a replica has expired data to delete
 
-	rounds    *host.Rounds
-	homes     Homes
-	readers   sync.Pool              // *reader
-	reloading sync.Mutex             // held by reload
-	queues    []*atomic.Int64        // the bytes in each queue
-	rules     atomic.Pointer[[]Rule] // nil until SetRules
+	rounds  *host.Rounds
+	homes   Homes
+	readers sync.Pool // *reader
+	node    Node
+	queues  []*atomic.Int64        // the bytes in each queue
+	rules   atomic.Pointer[[]Rule] // nil until SetRules
 }
 
 // NewShared returns the services for the replicas of h.
 func NewShared(h *host.Host, rounds *host.Rounds, homes Homes, hooks Hooks) *Shared {
 	s := &Shared{Hooks: hooks, Speculations: noObserver{}, ExpiryDue: make(chan struct{}, 1), rounds: rounds, homes: homes}
+	s.node = Node{Engine: h.Engine, Table: h.Table, Settings: h.Settings, Slow: h.Slow, Cluster: h}
 	s.readers.New = func() any { return newReader(h.Keyspace) }
 	return s
 }
@@ -59,14 +59,17 @@ type Replica struct {
 	writeQueue
 	admission admission
 	blocked   blockedCalls
-	ledger    txLedger
+
+	prepared   atomic.Pointer[preparedTx] // nil unless the machine has a prepared transaction; changes with applyMu held
+	unprepared atomic.Bool                // a transaction runs here that may wait for other partitions
 
 	// applyMu serializes applying, speculating and restoring. An event loop never waits for it.
 	applyMu       sync.Mutex
-	exec          executor                    // guarded by applyMu
+	machine       *Machine                    // changes with applyMu held
+	replies       []Reply                     // guarded by applyMu; scratch space
+	changed       KeySet                      // guarded by applyMu; scratch space
 	lastRun       uint64                      // guarded by applyMu; number of the latest run
 	servedBlocked []*blockedCall              // guarded by applyMu; the blocking calls that the open run has served
-	compared      uint64                      // guarded by applyMu; number of the last checkpoint of this data
 	speculated    atomic.Pointer[speculation] // nil if the keyspace has only committed changes
 	events        heldEvents
 	script        runningScript
@@ -80,8 +83,7 @@ type Replica struct {
 	generation atomic.Uint64 // odd while the data is being replaced
 	redoing    atomic.Uint64 // odd while only a part of an entry's effects is applied
 
-	settled  atomic.Uint64 // the last attempt of a move whose outcome is applied
-	settling atomic.Bool   // a settle entry is queued or in flight
+	settling atomic.Bool // a settle entry is queued or in flight
 
 	settledAtSplit atomic.Uint64 // settled when the layout last changed
 
@@ -91,27 +93,24 @@ type Replica struct {
 	lateSamples  []uint32 // guarded by mu
 	pendingRules *[]Rule  // see SyncRules
 
-	outrunSnapshots atomic.Int32 // consecutive snapshots that have failed with store.ErrOutrun
 }
 
 // New returns the replica of partition p. UseMemory must be called before it is used.
 func New(h *host.Host, shared *Shared, p int, m *marks.State) *Replica {
 	r := &Replica{host: h, shared: shared, p: p, Marks: m, Clock: &Clock{host: h, p: p}}
-	r.Observers = &Observers{p: p, charge: h.Keyspace.Account(reserve.Feeds)}
+	r.machine = NewMachine(&shared.node, p, m, r.duty.shift)
+	r.Observers, r.Clock.machine = r.machine.Observers(), r.machine
 	r.History.base, r.History.host, r.blocked.byID = h.Origin(), h, map[wire.BatchID]*blockedCall{}
 	r.admission = admission{host: h, p: p, readers: &shared.readers, clock: r.Clock}
-	r.exec = executor{host: h, p: p, marks: m, observers: r.Observers, db: h.Keyspace.View()}
-	r.exec.db.RestrictTo(p)
-	r.exec.call.DB, r.exec.call.Out = r.exec.db, &r.exec.out
 	shared.queues = append(shared.queues, &r.queuedBytes)
 	m.OnMark = func(db int, key []byte, mark store.Mark) {
 		if r.Leads() {
-			r.Observers.notify(Change{Kind: Marked, DB: db, Key: key, Mark: mark})
+			r.Observers.Notify(Change{Kind: Marked, DB: db, Key: key, Mark: mark})
 		}
 	}
 	m.OnConflict = func(db int, key []byte, was store.Mark) {
 		if r.Leads() {
-			r.Observers.notify(Change{Kind: Conflicted, DB: db, Key: key, Mark: was})
+			r.Observers.Notify(Change{Kind: Conflicted, DB: db, Key: key, Mark: was})
 		}
 	}
 	return r
@@ -133,9 +132,12 @@ func (r *Replica) Tick(now int64) {
 	r.publishEvictions()
 	r.retryAccessSamples()
 	if r.host.Cluster.Topology().Partition(r.p).Leader != "" {
-		r.exec.replies.held.age()
+		r.machine.AgeReplies(host.TickInterval)
 	}
 }
+
+// HeldReplies returns the number and the total size of the answers that await a receipt.
+func (r *Replica) HeldReplies() (count, size int) { return r.machine.HeldReplies() }
 
 // LastIndex returns the index of the last entry, which may still be being applied.
 func (r *Replica) LastIndex() uint64 { return r.lastIndex.Load() }
@@ -184,7 +186,7 @@ func (r *Replica) setLeading(term uint64, leads bool) {
 		return
 	}
 	completeAll(r.stepDown(), host.ErrNotLogged)
-	if r.ledger.prepared.Load() != nil && r.speculated.Load() != nil {
+	if r.prepared.Load() != nil && r.speculated.Load() != nil {
 		r.doubtEvents()
 	}
 	r.leaveUndecided()
@@ -196,7 +198,7 @@ func (r *Replica) becomeLeader(term uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.term = term
-	if x := r.ledger.prepared.Load(); x != nil {
+	if x := r.prepared.Load(); x != nil {
 		x.heard.Store(clock.Steady()) // a follower does not ask the home
 		r.shutGate(undecided)
 	}
@@ -227,7 +229,7 @@ func (r *Replica) stepDown() (left []*Request) {
 
 func (r *Replica) notifyLeadership(term uint64, leads bool) {
 	if !leads {
-		r.Observers.interrupt(errLeadershipLost)
+		r.Observers.Interrupt(errLeadershipLost)
 	}
 	if f := r.shared.Led; f != nil {
 		f(r.p, term, leads)

@@ -108,7 +108,7 @@ func (w *replyCache) of(origin, seq uint64, now int64) *originReplies {
 
 // look returns the status and the answer of a batch. It changes nothing, because only entries may change the cache.
 func (w *replyCache) look(origin, seq uint64) (verdict, []byte) {
-	if isHeldBlocking(seq) {
+	if IsHeldBlocking(seq) {
 		return w.held.look(origin, seq)
 	}
 	o := w.find(laneOrigin(origin, seq))
@@ -129,12 +129,13 @@ func (w *replyCache) keep(e *wire.Entry, origin, seq uint64, answer []byte) {
 	if NeedsReceipt(seq, len(answer)) {
 		w.held.keep(origin, seq, answer)
 	}
-	if !isHeldBlocking(seq) {
+	if !IsHeldBlocking(seq) {
 		w.of(origin, seq, e.Now).keep(seq, answer, answerLimit(seq, e))
 	}
 }
 
-func isHeldBlocking(seq uint64) bool { return seq&(HeldSeq|BlockingSeq) == HeldSeq|BlockingSeq }
+// IsHeldBlocking reports whether a number is that of a blocking call whose answer awaits a receipt.
+func IsHeldBlocking(seq uint64) bool { return seq&(HeldSeq|BlockingSeq) == HeldSeq|BlockingSeq }
 
 func (o *originReplies) look(seq uint64) (verdict, []byte) {
 	slots := o.slots

@@ -157,7 +157,7 @@ func (b *Request) logsAnswer() bool {
 // Collect logs a receipt, so that all replicas drop the answers that it covers. done is called once.
 func (r *Replica) Collect(origin uint64, receipt wire.Receipt, done func(error)) {
 	// A speculation may have committed answers that the cache has not learned yet.
-	if r.Leads() && r.speculated.Load() == nil && !r.exec.replies.held.holds(origin) {
+	if r.Leads() && r.speculated.Load() == nil && !r.machine.HoldsReplies(origin) {
 		done(nil)
 		return
 	}

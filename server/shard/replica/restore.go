@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -14,25 +15,50 @@ import (
 
 // Snapshot returns the committed state, which can be read while writes continue. It rolls back a speculation instead of
 // waiting for it, because the commit may depend on the replica that needs the snapshot.
-func (r *Replica) Snapshot() (cluster.Snapshot, error) {
-	s, err := r.snapshot()
-	r.advanceLater() // another goroutine may have found applyMu held
-	if err != nil && !errors.Is(err, store.ErrBusy) {
+func (r *Replica) Snapshot() (s cluster.Snapshot, err error) {
+	r.applyMu.Lock()
+	if err = r.undoUncommitted(); err == nil {
+		s, err = r.machine.Snapshot()
+	}
+	r.applyMu.Unlock()
+	if r.advanceLater(); err == nil { // another goroutine may have found applyMu held
+		return s, nil
+	}
+	if !errors.Is(err, store.ErrBusy) {
 		r.diverge(err)
 	}
-	return s, err
+	return nil, err
 }
 
-// snapshotCommitted rolls back any speculation and calls take. It must be called with applyMu held.
-func (r *Replica) snapshotCommitted(take func() (*store.Snapshot, error)) (*store.Snapshot, error) {
+// Restore replaces a partition's state.
+func (r *Replica) Restore(from io.Reader) error {
+	if err := r.host.AdoptSeed(); err != nil {
+		return err
+	}
+	r.applyMu.Lock()
+	defer r.applyMu.Unlock()
+	r.Observers.Interrupt(errResynced)
+	r.reset()
+	err := r.machine.Restore(from, r.reportedKeyAges())
+	if r.machine.Prepared() != nil {
+		r.keepPrepared(nil)
+	}
+	if err == nil {
+		r.generation.Add(1)
+	}
+	return err
+}
+
+// undoUncommitted rolls back any speculation before a snapshot. It must be called with applyMu held.
+func (r *Replica) undoUncommitted() error {
 	if s := r.speculated.Load(); s != nil {
 		if err := r.rollBackTo(s); err != nil {
-			return nil, err
+			return err
 		}
 		r.hideUnapplied()
 		r.openGate(speculating)
 	}
-	return take()
+	return nil
 }
 
 // snapshotRetry is the retry interval while a partition has a prepared transaction or too many snapshots.
@@ -48,15 +74,17 @@ func (r *Replica) WithCommitted(ctx context.Context, take func() (*store.Snapsho
 		passed := r.passablePrepared(ctx)
 		r.applyMu.Lock()
 		sn, err := (*store.Snapshot)(nil), store.ErrBusy
-		if x := r.ledger.prepared.Load(); (x == nil || x == passed) && r.Settled() { // otherwise writes that the home has committed may be missing
-			sn, err = r.snapshotCommitted(take)
+		if x := r.prepared.Load(); (x == nil || x == passed) && r.Settled() { // otherwise writes that the home has committed may be missing
+			if err = r.undoUncommitted(); err == nil {
+				sn, err = take()
+			}
 		}
 		r.applyMu.Unlock()
 		r.advanceAndFlush() // another goroutine may have found applyMu held
 		switch {
 		case err == nil:
 			if !r.Leads() { // take may have added an observer after the leadership ended
-				r.Observers.interrupt(errLeadershipLost)
+				r.Observers.Interrupt(errLeadershipLost)
 			}
 			return sn, nil
 		case !errors.Is(err, store.ErrBusy):
@@ -81,7 +109,7 @@ func (r *Replica) ProposeCheckpoint(number uint64, failed func(error)) bool {
 // Rebuild requests a resync, unless the data has been replaced since the checkpoint with the given number.
 func (r *Replica) Rebuild(number uint64) {
 	r.applyMu.Lock()
-	same := r.compared == number
+	same := r.machine.Compared() == number
 	r.applyMu.Unlock()
 	if same {
 		r.diverge(errDiffers)
@@ -89,4 +117,8 @@ func (r *Replica) Rebuild(number uint64) {
 	r.advanceAndFlush() // another goroutine may have found applyMu held
 }
 
-var errDiffers = errors.New("its data differs from the other replicas")
+var (
+	errDiffers        = errors.New("its data differs from the other replicas")
+	errLeadershipLost = errors.New("this node no longer leads the partition")
+	errResynced       = errors.New("this node is resyncing its data")
+)

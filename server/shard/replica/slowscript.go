@@ -26,7 +26,7 @@ func (run *Run) openBypass(t *engine.Batch) {
 	switch {
 	case !t.MayRunLong || len(t.Keys) == 0 || !r.host.Layout().Central(r.p) || s.locked || s.readOnly:
 		return
-	case run.aborted || run.sawExpiry: // the effects may not list all keys that the run has changed
+	case run.aborted || run.draft.SawExpiry: // the effects may not list all keys that the run has changed
 		return
 	case r.host.Engine.Hears(command.NotifyKeyMiss): // the events of the reads would pile up until the commit
 		return

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -49,34 +48,33 @@ const (
 	maxYields = 8
 )
 
-// snapshot implements cluster.Snapshot.
-type snapshot struct {
+// Snapshot is the state of a machine at one position of its log. It implements cluster.Snapshot.
+type Snapshot struct {
 	*store.Snapshot
 	head    []byte
 	ages    store.KeyAges
-	outruns *atomic.Int32 // see Replica.outrunSnapshots
+	outruns *atomic.Int32 // see Machine.outrunSnapshots
 }
 
-func (r *Replica) snapshot() (cluster.Snapshot, error) {
-	r.applyMu.Lock()
-	defer r.applyMu.Unlock()
-	sn, err := r.snapshotCommitted(r.snapshotKeys)
+// Snapshot returns the state, which can be read while the machine changes. No speculation may be open.
+func (m *Machine) Snapshot() (*Snapshot, error) {
+	sn, err := m.snapshotKeys()
 	if err != nil {
 		return nil, err
 	}
 	head := append([]byte(snapshotMagic), snapshotVersion, 0, 0, 0, 0)
-	head = binary.LittleEndian.AppendUint64(head, uint64(r.Clock.Committed()))
-	head = r.exec.replies.append(head)
+	head = binary.LittleEndian.AppendUint64(head, uint64(m.Time()))
+	head = m.replies.append(head)
 	versionAt := len(snapshotMagic)
-	if settled, rules := r.settled.Load(), r.exec.db.Layout().Rules(); settled != 0 || rules != nil {
-		head = append(appendMove(head, settled, rules), snapshotVersion)
+	if settled, rules := m.settled.Load(), m.db.Layout().Rules(); settled != 0 || rules != nil {
+		head = append(AppendMove(head, settled, rules), snapshotVersion)
 		head[versionAt], versionAt = snapshotVersionRules, len(head)-1
 	}
-	if held := r.exec.replies.held.encode(); held != nil {
+	if held := m.replies.held.encode(); held != nil {
 		head = append(append(head, held...), snapshotVersion)
 		head[versionAt], versionAt = snapshotVersionHeld, len(head)-1
 	}
-	tx, marks := r.ledger.appendTx(nil), r.Marks.Append(nil)
+	tx, marks := m.appendTx(nil), m.marks.Append(nil)
 	switch {
 	case len(marks) > 0:
 		head = append(pack.AppendBytes(head, tx), marks...)
@@ -86,15 +84,15 @@ func (r *Replica) snapshot() (cluster.Snapshot, error) {
 		head[versionAt] = snapshotVersionTx
 	}
 	binary.LittleEndian.PutUint32(head[4:], uint32(len(head)-8))
-	s := &snapshot{Snapshot: sn, head: head, ages: r.host.Keyspace.KeyAges(r.p), outruns: &r.outrunSnapshots}
+	s := &Snapshot{Snapshot: sn, head: head, ages: m.keys.KeyAges(m.p), outruns: &m.outrunSnapshots}
 	restarts := s.outruns.Load()
 	sn.PaceEviction(stallTimeout<<min(restarts, maxStallDoublings), restarts >= maxYields)
 	return s, nil
 }
 
 // snapshotKeys takes a snapshot of the keys and their mirror marks.
-func (r *Replica) snapshotKeys() (*store.Snapshot, error) {
-	sn, err := r.host.Keyspace.SnapshotOf(r.p)
+func (m *Machine) snapshotKeys() (*store.Snapshot, error) {
+	sn, err := m.keys.SnapshotOf(m.p)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +101,7 @@ func (r *Replica) snapshotKeys() (*store.Snapshot, error) {
 }
 
 // WriteTo writes the snapshot, once.
-func (s *snapshot) WriteTo(w io.Writer) (int64, error) {
+func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	w = s.Watch(w)
 	n, err := w.Write(s.head)
 	if err != nil {
@@ -152,93 +150,86 @@ func writeSomeKeys(out *rdb.Writer, sn *store.Snapshot, limit int64) (more bool,
 const urgentCopies = 1 << 20
 
 // Urgent reports whether the snapshot must be written at full speed.
-func (s *snapshot) Urgent() bool { return s.Copies() > urgentCopies }
+func (s *Snapshot) Urgent() bool { return s.Copies() > urgentCopies }
 
-// Restore replaces a partition's state.
-func (r *Replica) Restore(from io.Reader) error {
-	if err := r.host.AdoptSeed(); err != nil {
-		return err
-	}
-	r.applyMu.Lock()
-	defer r.applyMu.Unlock()
-	r.Observers.interrupt(errResynced)
-	r.reset()
+// Restore loads a snapshot into a machine that is new or has been reset. ages is an estimate for a snapshot of an earlier
+// release, which has none.
+func (m *Machine) Restore(from io.Reader, ages store.KeyAges) error {
 	in := bufio.NewReaderSize(from, 1<<16)
 	var fixed [8]byte
 	if _, err := io.ReadFull(in, fixed[:]); err != nil {
-		return fmt.Errorf("cannot load the snapshot of partition %d: %w", r.p, err)
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", m.p, err)
 	}
 	version := fixed[3]
 	if string(fixed[:3]) != snapshotMagic || version < snapshotVersion {
-		return fmt.Errorf("the snapshot of partition %d has an invalid header", r.p)
+		return fmt.Errorf("the snapshot of partition %d has an invalid header", m.p)
 	}
 	if version > snapshotVersionRules {
-		return fmt.Errorf("the snapshot of partition %d has format version %d, but this release supports only versions up to %d; upgrade this node", r.p, version, snapshotVersionRules)
+		return fmt.Errorf("the snapshot of partition %d has format version %d, but this release supports only versions up to %d; upgrade this node", m.p, version, snapshotVersionRules)
 	}
 	head := make([]byte, binary.LittleEndian.Uint32(fixed[4:]))
 	if _, err := io.ReadFull(in, head); err != nil {
-		return fmt.Errorf("cannot load the snapshot of partition %d: %w", r.p, err)
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", m.p, err)
 	}
 	d := pack.Reader{Rest: head}
 	high := int64(d.U64())
-	if r.exec.replies.read(&d); version == snapshotVersionRules {
-		settled, rules := r.readMove(&d)
-		r.exec.db.SetRules(rules)
-		r.settled.Store(settled)
+	if m.replies.read(&d); version == snapshotVersionRules {
+		settled, rules := m.readMove(&d)
+		m.db.SetRules(rules)
+		m.settled.Store(settled)
 		version = d.Byte()
 	}
 	if version == snapshotVersionHeld {
-		r.exec.replies.held.read(&d)
+		m.replies.held.read(&d)
 		version = d.Byte()
 	}
 	if d.Bad {
 		return wire.ErrMalformed
 	}
-	if err := r.readExtensions(&d, version); err != nil {
+	if err := m.readExtensions(&d, version); err != nil {
 		return err
 	}
-	r.Clock.latestEntryTime.Store(high)
-	r.host.Keyspace.BeginRestore(r.p, r.reportedKeyAges()) // for a snapshot of an earlier release, which has no ages
-	defer r.host.Keyspace.EndRestore(r.p)
-	if err := r.exec.load(in); err != nil {
-		return fmt.Errorf("cannot load the snapshot of partition %d: %w", r.p, err)
+	m.time.Store(high)
+	m.keys.BeginRestore(m.p, ages)
+	defer m.keys.EndRestore(m.p)
+	if err := m.load(in); err != nil {
+		return fmt.Errorf("cannot load the snapshot of partition %d: %w", m.p, err)
 	}
-	r.generation.Add(1)
 	return nil
 }
 
 // readExtensions decodes the transactions and mirrors, if the snapshot's version has them.
-func (r *Replica) readExtensions(d *pack.Reader, version uint8) error {
+func (m *Machine) readExtensions(d *pack.Reader, version uint8) error {
 	switch version {
 	case snapshotVersionTx:
-		return r.readTx(d)
+		return m.readTx(d)
 	case snapshotVersionMarks:
 		if tx := (pack.Reader{Rest: d.Bytes()}); tx.More() {
-			if err := r.readTx(&tx); err != nil {
+			if err := m.readTx(&tx); err != nil {
 				return err
 			}
 		}
-		return r.Marks.Decode(d)
+		return m.marks.Decode(d)
 	}
 	return nil
 }
 
 // load reads the keys.
-func (ex *executor) load(in io.Reader) error {
-	rd, err := rdb.NewReader(in, rdb.Limits{String: int(ex.host.Settings().ForStoredData().MaxString), Carried: true})
+func (m *Machine) load(in io.Reader) error {
+	rd, err := rdb.NewReader(in, rdb.Limits{String: int(m.node.Settings().ForStoredData().MaxString), Carried: true})
 	if err != nil {
 		return err
 	}
 	rd.Aside = rdb.Aside{
-		Ledger: func(state []byte) error { return ex.host.Keyspace.RestoreLedger(ex.p, state) },
-		Hidden: ex.loadHidden,
-		Mark:   ex.loadMark,
-		Stage:  ex.loadStage,
+		Ledger: func(state []byte) error { return m.keys.RestoreLedger(m.p, state) },
+		Hidden: m.loadHidden,
+		Mark:   m.loadMark,
+		Stage:  m.loadStage,
 
-		KeyAges: func(ages store.KeyAges) { ex.host.Keyspace.BeginRestore(ex.p, ages) },
+		KeyAges: func(ages store.KeyAges) { m.keys.BeginRestore(m.p, ages) },
 	}
-	s := ex.host.Settings()
-	l := rdb.Loader{DB: ex.db, Packing: rdb.Packing{Hash: s.Hash, Set: s.Set, ZSet: s.ZSet, List: s.List, Stream: s.Stream}}
+	s := m.node.Settings()
+	l := rdb.Loader{DB: m.db, Packing: rdb.Packing{Hash: s.Hash, Set: s.Set, ZSet: s.ZSet, List: s.List, Stream: s.Stream}}
 	for n := 0; ; n++ {
 		e, err := rd.Next()
 		if err == io.EOF {
@@ -247,7 +238,7 @@ func (ex *executor) load(in io.Reader) error {
 		if err != nil {
 			return err
 		}
-		if err := ex.checkDatabase(e.DB); err != nil {
+		if err := m.checkDatabase(e.DB); err != nil {
 			return err
 		}
 		l.DB.Select(e.DB)
@@ -256,82 +247,77 @@ func (ex *executor) load(in io.Reader) error {
 			return err
 		}
 		if n%1024 == 0 {
-			ex.host.Keyspace.Maintain(4) // frees the memory of the previous data
+			m.keys.Maintain(4) // frees the memory of the previous data
 		}
 	}
 }
 
 // checkDatabase refuses a database that this node does not have.
-func (ex *executor) checkDatabase(n int) error {
-	if n >= ex.db.Databases() {
-		return fmt.Errorf("a key is in database %d, but this node has only %d databases; raise the databases setting", n, ex.db.Databases())
+func (m *Machine) checkDatabase(n int) error {
+	if n >= m.db.Databases() {
+		return fmt.Errorf("a key is in database %d, but this node has only %d databases; raise the databases setting", n, m.db.Databases())
 	}
 	return nil
 }
 
 // loadHidden restores a key that only the read-through commands see.
-func (ex *executor) loadHidden(n int, key, payload []byte) error {
-	if err := ex.checkDatabase(n); err != nil {
+func (m *Machine) loadHidden(n int, key, payload []byte) error {
+	if err := m.checkDatabase(n); err != nil {
 		return err
 	}
-	ex.db.Select(n)
-	ex.db.Begin(0, false)
-	ex.db.LockKey(key)
-	defer ex.db.Unlock()
-	ex.db.RestoreLeased(key, payload)
+	m.db.Select(n)
+	m.db.Begin(0, false)
+	m.db.LockKey(key)
+	defer m.db.Unlock()
+	m.db.RestoreLeased(key, payload)
 	return nil
 }
 
 // loadStage restores a piece of a stage from a snapshot.
-func (ex *executor) loadStage(name, piece []byte, first bool, expireAt int64) error {
-	ex.db.Begin(0, false)
-	ex.db.LockKey(name)
-	defer ex.db.Unlock()
-	if !ex.db.Stage(name, piece, first, expireAt) {
+func (m *Machine) loadStage(name, piece []byte, first bool, expireAt int64) error {
+	m.db.Begin(0, false)
+	m.db.LockKey(name)
+	defer m.db.Unlock()
+	if !m.db.Stage(name, piece, first, expireAt) {
 		return wire.ErrMalformed
 	}
 	return nil
 }
 
 // loadMark restores a mirror mark.
-func (ex *executor) loadMark(n int, key []byte, m store.Mark, expireAt int64) error {
-	db := ex.db
+func (m *Machine) loadMark(n int, key []byte, mark store.Mark, expireAt int64) error {
+	db := m.db
 	if n > db.Databases() { // one extra database holds the marks of tags
-		return ex.checkDatabase(n)
+		return m.checkDatabase(n)
 	}
 	db.Select(n)
 	db.Begin(0, false)
 	db.LockKey(key)
 	defer db.Unlock()
-	db.SetMark(key, m, expireAt)
-	ex.marks.StartMarking()
+	db.SetMark(key, mark, expireAt)
+	m.marks.StartMarking()
 	if n < db.Databases() {
-		ex.marks.NoteMark(key)
+		m.marks.NoteMark(key)
 	}
 	return nil
 }
 
-// appendTx encodes the replicated state. It appends nothing if there is none.
+// appendTx encodes the state of cross-partition transactions. It appends nothing if there is none.
 //
 //	count, (partition, transaction)* | (length, prepare entry), empty if none is prepared
-func (ledger *txLedger) appendTx(b []byte) []byte {
-	ledger.txMu.Lock()
-	defer ledger.txMu.Unlock()
-	if len(ledger.committed) == 0 && ledger.prepared.Load() == nil {
+func (m *Machine) appendTx(b []byte) []byte {
+	if len(m.decided) == 0 && m.prepared == nil {
 		return b
 	}
-	b = binary.AppendUvarint(b, uint64(len(ledger.committed)))
-	for _, p := range slices.Sorted(maps.Keys(ledger.committed)) {
-		b = ledger.committed[p].Append(binary.AppendUvarint(b, uint64(p)))
+	b = binary.AppendUvarint(b, uint64(len(m.decided)))
+	for _, p := range slices.Sorted(maps.Keys(m.decided)) {
+		b = m.decided[p].Append(binary.AppendUvarint(b, uint64(p)))
 	}
-	if x := ledger.prepared.Load(); x != nil {
-		return pack.AppendBytes(b, x.entry)
-	}
-	return pack.AppendBytes(b, []byte(nil))
+	return pack.AppendBytes(b, m.prepared)
 }
 
 // readTx decodes what appendTx has encoded.
-func (r *Replica) readTx(d *pack.Reader) error {
+func (m *Machine) readTx(d *pack.Reader) error {
 	committed := map[int]wire.TxID{}
 	for range d.Uvarint() {
 		p := int(d.Uvarint())
@@ -347,10 +333,10 @@ func (r *Replica) readTx(d *pack.Reader) error {
 		if err != nil || e.Kind != wire.KindPrepare {
 			return wire.ErrMalformed
 		}
-		r.keepPrepared(&e, nil)
+		m.prepared = e.Raw
 	}
-	r.ledger.txMu.Lock()
-	defer r.ledger.txMu.Unlock()
-	r.ledger.committed = committed
+	m.decidedMu.Lock()
+	defer m.decidedMu.Unlock()
+	m.decided = committed
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // speculation holds a partition's changes since its savepoint: one or more runs, each on top of the
@@ -24,11 +23,8 @@ type speculation struct {
 	firstRun uint64 // number of its first run
 
 	// These are guarded by applyMu.
-	savepoint  *store.Snapshot // nil once it has ended
-	remembered int             // how many of committed are in the reply cache
-	replies    uncommittedReplies
-	retained   [][]byte // the entries, which replies and a rollback need
-	entries    uint64   // len(committed) + len(runs)
+	changes Speculation
+	entries uint64 // len(committed) + len(runs)
 
 	uncommitted KeyTable // written with applyMu held; the first entry has position 1
 
@@ -93,7 +89,6 @@ func (r *Replica) addEntry(pr *proposal, endsRun bool) {
 	s := pr.speculation
 	s.entries++
 	r.events.endRun()
-	r.host.Engine.BeginUncommitted(r.p, int(s.entries)+1)
 	r.shared.Speculations.EndRun(r.p)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -181,12 +176,9 @@ func (r *Replica) commitRun(e *wire.Entry) bool {
 // rememberCommitted adds the replies of commitRun's entries to the reply cache. It must be called with applyMu held.
 func (r *Replica) rememberCommitted(s *speculation) {
 	r.mu.Lock()
-	list := s.committed[s.remembered:]
+	committed := len(s.committed)
 	r.mu.Unlock()
-	for _, pr := range list {
-		r.exec.rememberRun(pr)
-	}
-	s.remembered += len(list)
+	s.changes.Remember(committed)
 }
 
 // endSpeculation keeps runs, commitRun and readers away from a speculation from now on.
@@ -200,18 +192,12 @@ func (r *Replica) endSpeculation(s *speculation) {
 // dropSpeculation releases a speculation that has committed or whose data is replaced. The caller must hold applyMu.
 func (r *Replica) dropSpeculation(s *speculation) {
 	r.releaseEvents(0)
-	r.host.Engine.EndUncommitted(r.p, allRuns)
 	if s == nil {
 		return
 	}
 	r.endSpeculation(s)
-	r.releaseEntries(s)
-	r.Observers.release(true)
+	s.changes.Close(s.open)
 	r.speculated.Store(nil)
-	if s.savepoint != nil {
-		s.savepoint.Close()
-		s.savepoint = nil
-	}
 	r.sizeBeforeClear.Store(0)
 }
 
@@ -234,23 +220,12 @@ func (r *Replica) rollBack(s *speculation, why error) {
 
 // rollBackTo removes the uncommitted changes of s from the keyspace. It must be called with applyMu held.
 func (r *Replica) rollBackTo(s *speculation) error {
-	if s.savepoint == nil {
-		return errNoRollback
-	}
 	r.endSpeculation(s)
-	s.detachEntries()
 	r.releaseEvents(len(s.committed))
-	r.Observers.release(false) // it sees the committed runs again when they are replayed below
-	if err := r.restoreSavepoint(s); err != nil {
+	defer r.sizeBeforeClear.Store(0)
+	if err := s.changes.RollBack(len(s.committed)); err != nil {
 		return err
 	}
-	r.host.Engine.EndUncommitted(r.p, len(s.committed))
-	r.rememberCommitted(s)
-	r.exec.call.Silent = true
-	for _, pr := range s.committed {
-		r.exec.replayRun(pr)
-	}
-	r.exec.call.Silent = false
 	r.speculated.Store(nil)
 	r.retryUncommittedWaits(s)
 	if !r.ReadOnly() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine

@@ -3,8 +3,6 @@ package replica
 import (
 	"errors"
 	"time"
-
-	"github.com/cachedserver/cached/server/shard/marks"
 )
 
 var errUnsplittable = errors.New("this node's replica may be inconsistent")
@@ -20,10 +18,10 @@ func ChangeLayout(all []*Replica, change func()) (err error) {
 	for !parent.idle() { // an eviction may still be ending
 		time.Sleep(time.Millisecond)
 	}
-	states := make([]*marks.State, len(all))
+	machines := make([]*Machine, len(all))
 	for p, r := range all {
 		r.applyMu.Lock()
-		states[p] = r.Marks
+		machines[p] = r.machine
 	}
 	if s := parent.speculated.Load(); s != nil {
 		err = parent.rollBackTo(s)
@@ -32,14 +30,11 @@ func ChangeLayout(all []*Replica, change func()) (err error) {
 	if parent.state.get().role == diverged {
 		err = errUnsplittable
 	}
-	marks.Split(states)
 	for _, r := range all {
 		r.inherit(parent)
 	}
-	change()
-	parent.host.Engine.SplitGuards(parent.host.Layout().KindOf(parent.p))
+	Split(machines, change)
 	for _, r := range all {
-		r.exec.db.RestrictTo(r.p)
 		r.applyMu.Unlock()
 	}
 	return err
@@ -51,15 +46,10 @@ func (r *Replica) idle() bool {
 	return !r.working && len(r.inflight) == 0
 }
 
-// inherit takes the parent's log position and time. The reply cache starts empty, because no request can be retried
-// across a split. r may be the parent.
+// inherit takes the parent's log position and time. r may be the parent.
 func (r *Replica) inherit(parent *Replica) {
 	r.generation.Add(2)
-	r.exec.replies.clear()
-	r.compared = 0
-	r.exec.lastEntryVersion.Store(parent.exec.lastEntryVersion.Load())
-	r.settled.Store(parent.settled.Load())
-	r.settledAtSplit.Store(parent.settled.Load())
+	r.settledAtSplit.Store(parent.machine.Settled())
 	r.lastIndex.Store(parent.lastIndex.Load())
 
 	parent.duty.mu.Lock()
@@ -79,7 +69,6 @@ func (clk *Clock) inherit(parent *Clock) {
 	defer parent.timeMu.Unlock()
 	clk.timeMu.Lock()
 	defer clk.timeMu.Unlock()
-	clk.latestEntryTime.Store(parent.latestEntryTime.Load())
 	clk.latestRunTime.Store(parent.latestRunTime.Load())
 	clk.held.Store(parent.held.Load())
 	clk.inStep.Store(parent.inStep.Load())
