@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/localread"
 	"github.com/cachedserver/cached/server/shard/machine"
@@ -56,7 +57,7 @@ type Options struct {
 	Moved func()
 
 	// Mirrors, if set, observes the changes to mirrored keys in the partitions that this node leads.
-	Mirrors replica.Observer
+	Mirrors fsm.Observer
 
 	// Unknown, if set, receives the prefix rules that partitions store but SetRules did not list.
 	Unknown func([]replica.Rule)
@@ -121,7 +122,7 @@ func New(o Options) *Log {
 	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, EventsInDoubt: o.EventsInDoubt, BeforeCommit: o.BeforeCommit, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
 	for p, m := range marks.NewStates(h.Engine, h.Table, h) {
 		if replicas[p] = replica.New(h, shared, p, m); o.Mirrors != nil {
-			replicas[p].Observers.Add(replica.Marked|replica.Conflicted, o.Mirrors)
+			replicas[p].Observers.Add(fsm.Marked|fsm.Conflicted, o.Mirrors)
 		}
 	}
 	l.Machine = machine.New(h, l.rounds, shared, replicas, machine.Config{Unknown: o.Unknown, Joining: o.Joining})

@@ -11,11 +11,11 @@ import (
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/replicate"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/replica"
 )
 
-// subscriber implements replica.Observer.
+// subscriber implements fsm.Observer.
 type subscriber struct {
 	mu       sync.Mutex
 	commands []string
@@ -33,8 +33,8 @@ func subscribe(t *testing.T, n *node) *subscriber {
 	return s
 }
 
-func (s *subscriber) Observe(c replica.Change) {
-	if c.Kind == replica.Interrupted {
+func (s *subscriber) Observe(c fsm.Change) {
+	if c.Kind == fsm.Interrupted {
 		s.End(c.Err)
 	} else {
 		s.Append(c.Record)

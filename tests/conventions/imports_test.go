@@ -147,12 +147,12 @@ server/internal/cpuwatch: server/internal/scripting internal/handshake cluster s
 server/internal/info: server/activity internal/retention server/internal/admit internal/handshake server/reserve server/internal/admin server/internal/argv server/internal/process cluster cluster/clock protocol server/command server/engine server/mirror server/network server/persist server/replicas server/replicate server/slots server/stats server/store
 server/internal/auth: internal/errtext cluster/atrest protocol server/acl server/command server/config server/engine server/internal/admin server/internal/argv server/pubsub server/ratelimit
 server/internal/sharedconfig: server/acl internal/retention server/value cluster protocol server/command server/config server/engine server/internal/admin server/internal/argv server/internal/auth server/internal/membership server/script server/shard/replica server/store
-server/internal/mirroring: internal/retention cluster protocol server/command server/engine server/internal/admin server/internal/admit server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/replica server/store
+server/internal/mirroring: internal/retention cluster protocol server/command server/engine server/internal/admin server/internal/admit server/internal/argv server/internal/membership server/mirror server/shard server/shard/marks server/shard/fsm server/store
 server/internal/recorder: internal/atomicfile server/internal/argv server/internal/request cluster/atrest server/mirror server/reserve server/internal/info server/internal/membership server/internal/outage cluster protocol server/activity server/command server/config server/stats server/store
 server/internal/scripting: internal/namespace server/internal/admit server/internal/admin server/internal/argv server/internal/membership cluster protocol server/command server/config server/engine server/persist server/rdb server/script server/store
 server/internal/persistence: server/internal/admin server/internal/argv protocol server/command server/engine server/persist
 server/internal/backupsource: internal/retention server/reserve server/internal/admin server/internal/membership cluster protocol server/acl server/backup server/command server/config server/engine server/persist server/script server/shard server/store
-server/internal/changefeed: internal/errcode server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/replica server/store
+server/internal/changefeed: internal/errcode server/reserve server/internal/admin server/internal/membership cluster protocol server/command server/config server/engine server/persist server/replicas server/replicate server/shard server/shard/fsm server/store
 server/internal/dataimport: server/reserve server/internal/clustersetup server/internal/outlook server/config server/engine server/persist
 server/internal/debugcmd: server/internal/admin server/internal/argv server/internal/persistence protocol server/command server/engine server/persist server/rdb server/replicas server/script server/store
 server/internal/request: internal/namespace server/internal/argv internal/spool protocol server/command server/reserve server/stats server/store
@@ -304,6 +304,7 @@ func TestThirdPartyTypesStopAtTheirPackage(t *testing.T) {
 func TestPolicyRefusesAnImportThatClimbs(t *testing.T) {
 	p := parsePolicy(t)
 	for _, pair := range [][2]string{
+		{"server/shard/fsm", "server/shard/replica"}, {"server/shard/fsm", "server/shard/host"}, {"server/shard/marks", "server/shard/host"},
 		{"eviction", "server/store"}, {"server/store", "server/command"},
 		{"server/command", "server"}, {"cluster", "server/engine"}, {"protocol", "eviction"}, {"client", "internal/layout"},
 	} {

@@ -11,7 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/replicate"
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/shard/replica"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -29,7 +29,7 @@ type Client interface {
 	Send(ctx context.Context, b []byte) error
 }
 
-// feed buffers the changes of a partition for one client. It implements replica.Observer.
+// feed buffers the changes of a partition for one client. It implements fsm.Observer.
 type feed struct {
 	source    *Source
 	partition int
@@ -111,9 +111,9 @@ func (s *Source) plain(args [][]byte, now int64) (plain [][]byte, foreign bool) 
 	return args, false
 }
 
-// Observe implements replica.Observer.
-func (f *feed) Observe(c replica.Change) {
-	if c.Kind == replica.Interrupted {
+// Observe implements fsm.Observer.
+func (f *feed) Observe(c fsm.Change) {
+	if c.Kind == fsm.Interrupted {
 		f.End(c.Err)
 	}
 	if f.open.Err() != nil {

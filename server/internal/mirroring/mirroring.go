@@ -22,8 +22,8 @@ import (
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/mirror"
 	"github.com/cachedserver/cached/server/shard"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/marks"
-	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -66,9 +66,9 @@ func (m *Mirrors) Attach(shards *shard.Log) {
 	m.senders.Options = mirror.Options{Source: shards, Keyspace: m.o.Keyspace, Dial: m.o.Dial, Logger: m.o.Logger, Retention: m.o.Retention}
 }
 
-// Observe implements replica.Observer. It notifies the senders that a mirrored key has changed.
-func (m *Mirrors) Observe(c replica.Change) {
-	if c.Kind == replica.Conflicted {
+// Observe implements fsm.Observer. It notifies the senders that a mirrored key has changed.
+func (m *Mirrors) Observe(c fsm.Change) {
+	if c.Kind == fsm.Conflicted {
 		m.senders.Conflict(c.Partition, c.DB, c.Key, c.Mark)
 	} else {
 		m.senders.Marked(c.Partition, c.DB, c.Key, c.Mark)

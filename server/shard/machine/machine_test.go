@@ -7,9 +7,9 @@ import (
 
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/marks"
-	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -43,7 +43,7 @@ func TestTickLogsMirrorsOnce(t *testing.T) {
 
 type records chan string
 
-func (r records) Observe(c replica.Change) { r <- string(c.Record) }
+func (r records) Observe(c fsm.Change) { r <- string(c.Record) }
 
 func TestSubscriberReceivesWritesOfItsPartition(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {

@@ -5,15 +5,16 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/store"
 )
 
 // Subscribe takes a snapshot of a partition that this node leads, as Mark does, and passes all later
 // writes to o. After a success, the caller must close the snapshot and call Unsubscribe.
-func (m *Machine) Subscribe(ctx context.Context, p int, o replica.Observer) (*store.Snapshot, error) {
+func (m *Machine) Subscribe(ctx context.Context, p int, o fsm.Observer) (*store.Snapshot, error) {
 	return m.replicas[p].WithCommitted(ctx, func() (*store.Snapshot, error) {
-		m.replicas[p].Observers.Add(replica.Written|replica.Interrupted, o) // first, because keys keep expiring; a surplus DEL is harmless
+		m.replicas[p].Observers.Add(fsm.Written|fsm.Interrupted, o) // first, because keys keep expiring; a surplus DEL is harmless
 		m.updateRecording()
 		sn, err := m.host.Keyspace.NewSnapshotSet().Add(p)
 		if err != nil {
@@ -24,7 +25,7 @@ func (m *Machine) Subscribe(ctx context.Context, p int, o replica.Observer) (*st
 }
 
 // Unsubscribe stops passing writes to o.
-func (m *Machine) Unsubscribe(p int, o replica.Observer) {
+func (m *Machine) Unsubscribe(p int, o fsm.Observer) {
 	m.replicas[p].Observers.Remove(o)
 	m.updateRecording()
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -137,7 +138,7 @@ func (r *Replica) apply(e *wire.Entry, pr *proposal) {
 	case wire.KindBatches:
 		if pr != nil && pr.abandoned == nil { // otherwise nobody waits for the answers
 			for _, b := range pr.requests {
-				r.replies = append(r.replies, Reply{Client: b.Client, Answer: b.Answer})
+				r.replies = append(r.replies, fsm.Reply{Client: b.Client, Answer: b.Answer})
 			}
 			r.machine.Apply(e, r.replies)
 			for i, b := range pr.requests {

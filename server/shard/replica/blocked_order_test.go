@@ -7,13 +7,14 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 func blockOnB(n *shardtest.Node, seq uint64) <-chan string {
-	return n.Enqueue(replica.BlockingSeq|seq, speculated|wire.FlagBlocks, "BLPOP b 0")
+	return n.Enqueue(fsm.BlockingSeq|seq, speculated|wire.FlagBlocks, "BLPOP b 0")
 }
 
 func TestBlockedCallsKeepTheirOrderThroughAnAbortedRun(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 )
 
@@ -25,7 +26,7 @@ const (
 type Clock struct {
 	host          *host.Host
 	p             int
-	machine       *Machine
+	machine       *fsm.Machine
 	latestRunTime atomic.Int64 // highest time of a run, which may have deleted what had expired by then
 
 	// held, if set, replaces the node's time: the partition continues as if the clock had not stepped.

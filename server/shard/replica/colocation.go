@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -43,7 +44,7 @@ func (r *Replica) Settle() {
 	if r.host.Layout().KindOf(r.p) == layout.Cache {
 		rules = nil
 	}
-	body := AppendMove(nil, c.Decided, rules)
+	body := fsm.AppendMove(nil, c.Decided, rules)
 	for _, db := range slices.Sorted(maps.Keys(c.Emptied)) {
 		body = pack.AppendUvarints(body, uint64(db), c.Emptied[db])
 	}
@@ -82,7 +83,7 @@ func (r *Replica) Export(ctx context.Context, c meta.Colocation, targets []int, 
 	if err != nil {
 		return err
 	}
-	head := slices.Clip(binary.AppendUvarint(AppendMove(nil, c.Decided+1, during), r.host.Keyspace.LedgerNumber(r.p)))
+	head := slices.Clip(binary.AppendUvarint(fsm.AppendMove(nil, c.Decided+1, during), r.host.Keyspace.LedgerNumber(r.p)))
 	emptyPieces := func() (pieces []Piece) {
 		for _, p := range targets {
 			pieces = append(pieces, Piece{Partition: p, Body: head})
@@ -101,7 +102,7 @@ func (r *Replica) Export(ctx context.Context, c meta.Colocation, targets []int, 
 			}
 			piece := &pieces[i]
 			db.LockKey(name.Key)
-			piece.Body, piece.Memory = AppendMovedKey(piece.Body, db, name), piece.Memory+name.Bytes
+			piece.Body, piece.Memory = fsm.AppendMovedKey(piece.Body, db, name), piece.Memory+name.Bytes
 			db.Unlock()
 			if memory += name.Bytes; memory < pieceSize {
 				continue

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -50,7 +51,7 @@ func (r *Replica) evictNamed(ctx context.Context, victims []store.EntryName) err
 		body := binary.AppendUvarint(nil, 0) // no answers
 		for _, name := range victims {
 			if db.IsEvictable(name) {
-				body = AppendEvicted(body, version, name.DB, name.Key, store.CauseEvicted)
+				body = fsm.AppendEvicted(body, version, name.DB, name.Key, store.CauseEvicted)
 			}
 		}
 		return body

@@ -5,6 +5,7 @@ import (
 
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -51,7 +52,7 @@ func (r *Replica) applyEarly(s *speculation) {
 }
 
 // claimPlain assigns the oldest entry that the keyspace lacks to s and returns it, or nil if there is none.
-func (r *Replica) claimPlain(s *speculation) (_ *proposal, replies []Reply) {
+func (r *Replica) claimPlain(s *speculation) (_ *proposal, replies []fsm.Reply) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, pr := range r.inflight {
@@ -62,7 +63,7 @@ func (r *Replica) claimPlain(s *speculation) (_ *proposal, replies []Reply) {
 		r.speculated.Store(s) // so that a loss of leadership fails it
 		s.countEvictions(pr.requests)
 		for _, b := range pr.requests {
-			replies = append(replies, Reply{Client: b.Client})
+			replies = append(replies, fsm.Reply{Client: b.Client})
 		}
 		return pr, replies
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
@@ -207,9 +208,9 @@ func (rd *reader) resetOut(pooled bool) {
 func (rd *reader) appendReply(answer []byte) []byte {
 	reply, whole := rd.out.Bytes()
 	if whole && len(reply) > bufpool.Largest {
-		return Flatten(&rd.out, answer)
+		return fsm.Flatten(&rd.out, answer)
 	}
-	answer = GrowAnswer(answer, binary.MaxVarintLen32+rd.out.Len())
+	answer = fsm.GrowAnswer(answer, binary.MaxVarintLen32+rd.out.Len())
 	if !whole {
 		return rd.out.AppendTo(binary.AppendUvarint(answer, uint64(rd.out.Len())))
 	}
@@ -283,7 +284,7 @@ func (r *Replica) answerQuickly(b *Request) bool {
 		rd.out.Reset(nil)
 		return false
 	}
-	b.Answer = Flatten(&rd.out, b.Answer[:0])
+	b.Answer = fsm.Flatten(&rd.out, b.Answer[:0])
 	c.ForgetArgs()
 	return true
 }

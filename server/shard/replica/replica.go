@@ -7,6 +7,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/server/command"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -32,7 +33,7 @@ type Shared struct {
 	rounds  *host.Rounds
 	homes   Homes
 	readers sync.Pool // *reader
-	node    Node
+	node    fsm.Node
 	queues  []*atomic.Int64        // the bytes in each queue
 	rules   atomic.Pointer[[]Rule] // nil until SetRules
 }
@@ -40,14 +41,14 @@ type Shared struct {
 // NewShared returns the services for the replicas of h.
 func NewShared(h *host.Host, rounds *host.Rounds, homes Homes, hooks Hooks) *Shared {
 	s := &Shared{Hooks: hooks, Speculations: noObserver{}, ExpiryDue: make(chan struct{}, 1), rounds: rounds, homes: homes}
-	s.node = Node{Engine: h.Engine, Table: h.Table, Settings: h.Settings, Slow: h.Slow, Cluster: h}
+	s.node = fsm.Node{Engine: h.Engine, Table: h.Table, Settings: h.Settings, Slow: h.Slow, Cluster: h}
 	s.readers.New = func() any { return newReader(h.Keyspace) }
 	return s
 }
 
 // Replica is this node's replica of one partition. While it leads, it also queues and proposes the writes.
 type Replica struct {
-	Observers *Observers
+	Observers *fsm.Observers
 	Marks     *marks.State
 	Clock     *Clock
 	History   History
@@ -65,8 +66,8 @@ type Replica struct {
 
 	// applyMu serializes applying, speculating and restoring. An event loop never waits for it.
 	applyMu       sync.Mutex
-	machine       *Machine                    // changes with applyMu held
-	replies       []Reply                     // guarded by applyMu; scratch space
+	machine       *fsm.Machine                // changes with applyMu held
+	replies       []fsm.Reply                 // guarded by applyMu; scratch space
 	changed       KeySet                      // guarded by applyMu; scratch space
 	lastRun       uint64                      // guarded by applyMu; number of the latest run
 	servedBlocked []*blockedCall              // guarded by applyMu; the blocking calls that the open run has served
@@ -98,19 +99,19 @@ type Replica struct {
 // New returns the replica of partition p. UseMemory must be called before it is used.
 func New(h *host.Host, shared *Shared, p int, m *marks.State) *Replica {
 	r := &Replica{host: h, shared: shared, p: p, Marks: m, Clock: &Clock{host: h, p: p}}
-	r.machine = NewMachine(&shared.node, p, m, r.duty.shift)
+	r.machine = fsm.NewMachine(&shared.node, p, m, r.duty.shift)
 	r.Observers, r.Clock.machine = r.machine.Observers(), r.machine
 	r.History.base, r.History.host, r.blocked.byID = h.Origin(), h, map[wire.BatchID]*blockedCall{}
 	r.admission = admission{host: h, p: p, readers: &shared.readers, clock: r.Clock}
 	shared.queues = append(shared.queues, &r.queuedBytes)
 	m.OnMark = func(db int, key []byte, mark store.Mark) {
 		if r.Leads() {
-			r.Observers.Notify(Change{Kind: Marked, DB: db, Key: key, Mark: mark})
+			r.Observers.Notify(fsm.Change{Kind: fsm.Marked, DB: db, Key: key, Mark: mark})
 		}
 	}
 	m.OnConflict = func(db int, key []byte, was store.Mark) {
 		if r.Leads() {
-			r.Observers.Notify(Change{Kind: Conflicted, DB: db, Key: key, Mark: was})
+			r.Observers.Notify(fsm.Change{Kind: fsm.Conflicted, DB: db, Key: key, Mark: was})
 		}
 	}
 	return r

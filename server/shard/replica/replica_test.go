@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/internal/test/suite"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -99,9 +100,9 @@ func TestWriteWaitsForRoomInLog(t *testing.T) {
 	})
 }
 
-type changeKinds chan replica.ChangeKind
+type changeKinds chan fsm.ChangeKind
 
-func (c changeKinds) Observe(change replica.Change) { c <- change.Kind }
+func (c changeKinds) Observe(change fsm.Change) { c <- change.Kind }
 
 func TestObserverSeesOnlyCommittedWrites(t *testing.T) {
 	suite.Virtual(t, func(t *testing.T) {
@@ -115,9 +116,9 @@ func TestObserverSeesOnlyCommittedWrites(t *testing.T) {
 		a.Enqueue(2, speculated, "SET b kept")
 		shardtest.Pending(t, seen)
 		a.Commit(0, wire.KindEffects)
-		shardtest.Equal(t, shardtest.Ready(t, seen), replica.Written)
+		shardtest.Equal(t, shardtest.Ready(t, seen), fsm.Written)
 		shardtest.Elect(0, shardtest.B, a)
-		shardtest.Equal(t, shardtest.Ready(t, seen), replica.Interrupted)
+		shardtest.Equal(t, shardtest.Ready(t, seen), fsm.Interrupted)
 		shardtest.Equal(t, a.Replicas[0].Observers.Recording(), false)
 	})
 }

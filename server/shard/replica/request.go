@@ -7,6 +7,7 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/server/shard/budget"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/memory"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -79,7 +80,7 @@ func (b *Request) SetAnswer(answer []byte) {
 
 // ShareAnswer moves a long answer of a blocking call to SharedAnswer, where equal answers use the same memory.
 func (b *Request) ShareAnswer(h *host.Host) {
-	if len(b.Answer) > MaxKeptBuffer && b.Has(wire.FlagBlocks) && (b.Seq == 0 || b.Seq&BlockingSeq != 0) {
+	if len(b.Answer) > MaxKeptBuffer && b.Has(wire.FlagBlocks) && (b.Seq == 0 || b.Seq&fsm.BlockingSeq != 0) {
 		b.SharedAnswer, b.Answer = h.Share(b.Answer), nil
 	}
 }
@@ -118,7 +119,7 @@ func (b *Request) needsPlainEntry() bool {
 
 // settlesTransaction reports whether a batch only takes the number of a transaction, which then cannot run.
 func (b *Request) settlesTransaction() bool {
-	return b.Count == 0 && b.turn == nil && b.Seq&TransactionSeq != 0
+	return b.Count == 0 && b.turn == nil && b.Seq&fsm.TransactionSeq != 0
 }
 
 func (b *Request) isTransaction() bool { return b.turn != nil || b.IsAtomic() }
@@ -151,7 +152,7 @@ func extractRequests(list *[]*Request, match func(*Request) bool) (removed []*Re
 // logsAnswer reports whether the entry of a run needs the answer of a request. A request that has changed nothing
 // can run again, which is cheaper than holding its answer.
 func (b *Request) logsAnswer() bool {
-	return b.Seq != 0 && !b.repeated && (b.changed || !NeedsReceipt(b.Seq, len(b.Result())))
+	return b.Seq != 0 && !b.repeated && (b.changed || !fsm.NeedsReceipt(b.Seq, len(b.Result())))
 }
 
 // Collect logs a receipt, so that all replicas drop the answers that it covers. done is called once.

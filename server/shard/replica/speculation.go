@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -23,7 +24,7 @@ type speculation struct {
 	firstRun uint64 // number of its first run
 
 	// These are guarded by applyMu.
-	changes Speculation
+	changes fsm.Speculation
 	entries uint64 // len(committed) + len(runs)
 
 	uncommitted KeyTable // written with applyMu held; the first entry has position 1

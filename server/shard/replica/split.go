@@ -3,6 +3,8 @@ package replica
 import (
 	"errors"
 	"time"
+
+	"github.com/cachedserver/cached/server/shard/fsm"
 )
 
 var errUnsplittable = errors.New("this node's replica may be inconsistent")
@@ -18,7 +20,7 @@ func ChangeLayout(all []*Replica, change func()) (err error) {
 	for !parent.idle() { // an eviction may still be ending
 		time.Sleep(time.Millisecond)
 	}
-	machines := make([]*Machine, len(all))
+	machines := make([]*fsm.Machine, len(all))
 	for p, r := range all {
 		r.applyMu.Lock()
 		machines[p] = r.machine
@@ -33,7 +35,7 @@ func ChangeLayout(all []*Replica, change func()) (err error) {
 	for _, r := range all {
 		r.inherit(parent)
 	}
-	Split(machines, change)
+	fsm.Split(machines, change)
 	for _, r := range all {
 		r.applyMu.Unlock()
 	}

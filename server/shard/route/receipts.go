@@ -8,8 +8,8 @@ import (
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/reserve"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
-	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -53,8 +53,8 @@ func (rt *Router) collect(b *batch) {
 		size = max(size, b.tx.size) + binary.MaxVarintLen32
 	}
 	var held int64
-	unseen := b.Seq&replica.HeldSeq != 0 && b.maybeLogged && b.err != nil
-	if unseen || replica.NeedsReceipt(b.Seq, size) && !isDeferred(b) && !b.foundNothing() {
+	unseen := b.Seq&fsm.HeldSeq != 0 && b.maybeLogged && b.err != nil
+	if unseen || fsm.NeedsReceipt(b.Seq, size) && !isDeferred(b) && !b.foundNothing() {
 		held = int64(size) + heldOverhead
 	} else if !b.mayHaveLongReply() {
 		return

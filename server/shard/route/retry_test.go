@@ -9,9 +9,9 @@ import (
 	"github.com/cachedserver/cached/internal/test/shardtest"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/engine"
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/localread"
-	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/route"
 	"github.com/cachedserver/cached/server/shard/txn"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -138,7 +138,7 @@ func TestWriteThatTimedOutWithoutNumberIsNeverSent(t *testing.T) {
 		const success = "\x00\x04:1\r\n"
 		s.send("INCR b")
 		oldest := shardtest.Only(t, s.Messages(s.message))
-		for range replica.ReplyCacheSize - 1 {
+		for range fsm.ReplyCacheSize - 1 {
 			s.send("INCR b")
 			shardtest.Only(t, s.Messages(s.message)).Reply([]byte(success), nil)
 		}

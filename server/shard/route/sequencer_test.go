@@ -3,6 +3,7 @@ package route
 import (
 	"testing"
 
+	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -19,7 +20,7 @@ func TestAnUnexecutedBlockingCallIsRenumbered(t *testing.T) {
 	b := &batch{Request: replica.Request{Batch: wire.Batch{Flags: wire.FlagBlocks, Seq: rt.nextBlockingSeq(0)}}}
 	was := b.Seq
 	rt.renumber(b)
-	if b.Seq <= was || b.Seq&replica.BlockingSeq == 0 {
+	if b.Seq <= was || b.Seq&fsm.BlockingSeq == 0 {
 		t.Errorf("from %x to %x", was, b.Seq)
 	}
 }
@@ -41,14 +42,14 @@ func TestBlockingCallsOfDifferentPartitionsHaveDifferentNumbers(t *testing.T) {
 func TestBatchesTakeTheFirstFreeLane(t *testing.T) {
 	var n sequencer
 	b := new(batch)
-	lane := func() int { return int(b.Seq &^ replica.HeldSeq >> replica.LaneShift) }
-	for i := range replica.ReplyCacheSize + 1 {
-		if !n.next(b, window{lanes: replica.Lanes, batches: 1000}) || lane() != i/replica.ReplyCacheSize {
+	lane := func() int { return int(b.Seq &^ fsm.HeldSeq >> fsm.LaneShift) }
+	for i := range fsm.ReplyCacheSize + 1 {
+		if !n.next(b, window{lanes: fsm.Lanes, batches: 1000}) || lane() != i/fsm.ReplyCacheSize {
 			t.Fatalf("batch %d gets the number %x", i, b.Seq)
 		}
 	}
 
-	n.release(replica.HeldSeq | 1)
+	n.release(fsm.HeldSeq | 1)
 	if !n.next(b, window{lanes: 1, batches: 1000}) || lane() != 0 {
 		t.Errorf("a batch gets the number %x after a split", b.Seq)
 	}
@@ -56,7 +57,7 @@ func TestBatchesTakeTheFirstFreeLane(t *testing.T) {
 
 func TestWindowLimitsTheBatchesOfAllLanes(t *testing.T) {
 	var n sequencer
-	first, w := new(batch), window{lanes: replica.Lanes, batches: 1}
+	first, w := new(batch), window{lanes: fsm.Lanes, batches: 1}
 	if !n.next(first, w) || n.next(new(batch), w) || len(n.release(first.Seq)) != 1 {
 		t.Error("the second batch does not wait for the first")
 	}
@@ -64,14 +65,14 @@ func TestWindowLimitsTheBatchesOfAllLanes(t *testing.T) {
 
 func TestBatchesInFlightAreBoundedByTheReplyCache(t *testing.T) {
 	var n sequencer
-	for range replica.ReplyCacheSize {
+	for range fsm.ReplyCacheSize {
 		n.next(new(batch), window{lanes: 1, batches: 1000})
 	}
 	last := new(batch)
 	if n.next(last, window{lanes: 1, batches: 1000}) || len(n.release(2)) != 0 {
 		t.Error("a batch would replace the reply of one in flight")
 	}
-	if next := n.release(1); len(next) != 1 || last.Seq != replica.HeldSeq|(replica.ReplyCacheSize+1) {
+	if next := n.release(1); len(next) != 1 || last.Seq != fsm.HeldSeq|(fsm.ReplyCacheSize+1) {
 		t.Errorf("%d batches continue, and the last has the number %d", len(next), last.Seq)
 	}
 }

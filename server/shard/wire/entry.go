@@ -24,7 +24,7 @@ import (
 //	finish    transaction | committed u8
 //	mirrors   see package marks
 //	retime    shift in ms (signed varint)
-//	import    attempt | (length, rules) | ledger number | keys; see replica/movedkeys.go
+//	import    attempt | (length, rules) | ledger number | keys; see fsm/movedkeys.go
 //	settle    attempt | (length, rules) | (database, the last attempt that changed its kind)*
 //	guards    term | version of the rules | (owner, serial, ticket, database, changed, (length, key))*
 type Entry struct {

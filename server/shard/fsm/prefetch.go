@@ -1,4 +1,4 @@
-package replica
+package fsm
 
 import (
 	"github.com/cachedserver/cached/protocol/pack"

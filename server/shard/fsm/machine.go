@@ -1,4 +1,4 @@
-package replica
+package fsm
 
 import (
 	"encoding/binary"
@@ -12,7 +12,6 @@ import (
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
-	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/marks"
 	"github.com/cachedserver/cached/server/shard/wire"
 	"github.com/cachedserver/cached/server/store"
@@ -30,7 +29,7 @@ type Node struct {
 	Engine   *engine.Engine
 	Table    *command.Table
 	Settings func() *command.Settings
-	Slow     fsm.SlowLog
+	Slow     SlowLog
 	Cluster  Cluster
 
 	reloading sync.Mutex // held by reload
