@@ -46,9 +46,9 @@ func (m *Machine) ExpireAll() {
 	}
 }
 
-// OwesExpiryEvents reports whether Replica.OwesExpiryEvents holds for any partition.
+// OwesExpiryEvents reports whether ExpiryDuty.OwesExpiryEvents holds for any partition.
 func (m *Machine) OwesExpiryEvents() bool {
-	return slices.ContainsFunc(m.replicas, (*replica.Replica).OwesExpiryEvents)
+	return slices.ContainsFunc(m.replicas, func(r *replica.Replica) bool { return r.Duty.OwesExpiryEvents() })
 }
 
 // expireRound deletes some expired data of every partition, and reports whether more is left.

@@ -62,7 +62,7 @@ type memoryWrite struct{ b *Request }
 func (w memoryWrite) Trim(plan memory.Plan) budget.Write {
 	return w.b.admitter.admission.refuseExcess(w.b, plan)
 }
-func (w memoryWrite) Protected() bool { return w.b.admitter.protects(w.b) }
+func (w memoryWrite) Protected() bool { return w.b.admitter.admission.protects(w.b) }
 func (w memoryWrite) Abandon()        { w.b.Done(host.ErrNotLogged) }
 
 func (w memoryWrite) Resume(v memory.Verdict) {
@@ -74,10 +74,10 @@ func (w memoryWrite) Resume(v memory.Verdict) {
 }
 
 // protects reports whether a batch may write a key that no policy may evict.
-func (r *Replica) protects(b *Request) bool {
-	ks := r.host.Keyspace
+func (a *admission) protects(b *Request) bool {
+	ks := a.host.Keyspace
 	if b.turn == nil {
-		return !r.eachChanged(b, func(key []byte) bool { return !ks.Protects(b.DB, key) })
+		return !b.eachChanged(a.host.Table, func(key []byte) bool { return !ks.Protects(b.DB, key) })
 	}
 
 	t := b.turn.Batch

@@ -25,7 +25,7 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 		r.host.Activity.Note()
 	}
 	if e.Proposer == r.host.Origin() && e.Kind != wire.KindRetime {
-		r.duty.extend(e.Now)
+		r.Duty.extend(e.Now)
 	}
 	r.host.CollectBeforeApply(raw)
 	pr, err := r.commit(&e)
@@ -36,7 +36,7 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 	r.settleChanges()
 	r.host.Keyspace.Reservations().Wake()
 	if pr != nil {
-		r.applied(pr)
+		r.queue.applied(pr)
 		r.revealAfter(pr)
 		completeAll(pr.requests, pr.void)
 		r.answerUnchanged(pr.unchanged)
@@ -47,7 +47,7 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 		r.admission.account.NoteSize()
 		r.advance()
 	} else if pr != nil && e.Kind != wire.KindTick {
-		r.doubtEvents()
+		r.Events.doubt()
 	}
 	if leads || pr != nil {
 		r.shared.rounds.Start()
@@ -121,7 +121,7 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 		defer r.shared.Speculations.CommitRun(r.p) // all readers of its keys then wait for the outcome
 	default:
 		ahead.changes.Adopt(e) // the marks come before the gate opens
-		r.releaseEvents(allRuns)
+		r.Events.release(allRuns)
 		r.dropSpeculation(ahead)
 		defer r.openGate(speculating)
 	}
@@ -170,13 +170,13 @@ func (r *Replica) Drop() {
 
 // reset clears the keys and all other state, and leaves the generation odd. It must be called with applyMu held.
 func (r *Replica) reset() {
-	if r.OwesExpiryEvents() {
-		r.doubtEvents()
+	if r.Duty.OwesExpiryEvents() {
+		r.Events.doubt()
 	}
 	r.generation.Or(1)
 	r.dropSpeculation(r.speculated.Load())
 	r.machine.Reset()
-	r.duty.clear()
+	r.Duty.clear()
 	r.Clock.forgetTime()
 	r.lastIndex.Store(0)
 	if x := r.prepared.Swap(nil); x != nil {

@@ -140,7 +140,7 @@ func (r *Replica) moveRequest(kind uint8, body []byte, done func(error)) *Reques
 func (r *Replica) proposeMove(pr *proposal) {
 	b := pr.requests[0]
 	if b.Has(wire.FlagNoMemory) {
-		r.untrack(pr)
+		r.queue.untrack(pr)
 		b.Done(protocol.ErrOOM)
 		return
 	}

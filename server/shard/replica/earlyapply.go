@@ -9,21 +9,21 @@ import (
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
-// mayApplyEarly reports whether a plain entry is small and changes only the keys that it names. The marks of
-// mirrored keys need the entry's index, which is not known yet. It must be called with mu held.
-func (r *Replica) mayApplyEarly(pr *proposal) bool {
-	if !pr.plain || pr.abandoned != nil || len(pr.entry) > 2*wire.MaxEntry || r.Marks.Active() {
+// mayApplyEarly reports whether a plain entry is small and changes only the keys that it names.
+// It must be called with mu held.
+func (pr *proposal) mayApplyEarly(table *command.Table) bool {
+	if !pr.plain || pr.abandoned != nil || len(pr.entry) > 2*wire.MaxEntry {
 		return false
 	}
 	if pr.early == nil {
 		pr.early = new(KeySet)
 		if e, keys := wire.MustReadEntry(pr.entry), pr.early; e.Kind == wire.KindBatches {
-			eachWrite(r.host.Table, &e, func(cmd *command.Command, args [][]byte) {
+			eachWrite(table, &e, func(cmd *command.Command, args [][]byte) {
 				keys.Add(cmd, args)
 				keys.all = keys.all || cmd.Is(command.Marks)
 			})
 		} else {
-			keys.AddEntry(r.host.Table, &e)
+			keys.AddEntry(table, &e)
 		}
 	}
 	return !pr.early.all
@@ -37,7 +37,7 @@ func (r *Replica) applyEarly(s *speculation) {
 		r.Clock.latestRunTime.Store(max(r.Clock.latestRunTime.Load(), e.Now))
 		s.changes.Apply(&e, replies)
 		r.mu.Lock()
-		if slices.Contains(r.inflight, pr) { // otherwise it has failed, and its requests may have been reused
+		if slices.Contains(r.queue.inflight, pr) { // otherwise it has failed, and its requests may have been reused
 			for i, b := range pr.requests {
 				b.Answer, replies[i].Answer = replies[i].Answer, b.Answer
 			}
@@ -55,7 +55,7 @@ func (r *Replica) applyEarly(s *speculation) {
 func (r *Replica) claimPlain(s *speculation) (_ *proposal, replies []fsm.Reply) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, pr := range r.inflight {
+	for _, pr := range r.queue.inflight {
 		if pr.early == nil || pr.speculation != nil || pr.applying {
 			continue
 		}

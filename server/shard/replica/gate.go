@@ -45,7 +45,7 @@ func (r *Replica) openGate(why gateReason) {
 	var readers []*Request
 	if was != 0 && was&^why == 0 {
 		r.gate.Add(1)
-		readers, r.waitingReads = r.waitingReads, nil
+		readers, r.queue.waitingReads = r.queue.waitingReads, nil
 	}
 	r.mu.Unlock()
 	for _, b := range readers {
@@ -116,14 +116,14 @@ func (r *Replica) mayRead(b *Request) (ok bool) {
 }
 
 // holdReply answers a read when the entry whose changes it has seen commits. If that entry fails, the read is retried.
-func (r *Replica) holdReply(b *Request) {
-	r.mu.Lock()
+func (q *writeQueue) holdReply(b *Request) {
+	q.mu.Lock()
 	pr := b.after
-	inFlight, committed := slices.Contains(r.inflight, pr), pr.applying
+	inFlight, committed := slices.Contains(q.inflight, pr), pr.applying
 	if b.after = nil; inFlight {
 		pr.unchanged = append(pr.unchanged, b)
 	}
-	r.mu.Unlock()
+	q.mu.Unlock()
 	switch {
 	case inFlight:
 	case committed:
@@ -136,8 +136,8 @@ func (r *Replica) holdReply(b *Request) {
 // admitWaiting runs the waiting reads that the gate now admits, and returns the number of the others.
 func (r *Replica) admitWaiting() (left int) {
 	r.mu.Lock()
-	readers := extractRequests(&r.waitingReads, r.mayRead)
-	left = len(r.waitingReads)
+	readers := extractRequests(&r.queue.waitingReads, r.mayRead)
+	left = len(r.queue.waitingReads)
 	r.mu.Unlock()
 	for _, b := range readers {
 		r.read(b)
@@ -171,7 +171,7 @@ func (r *Replica) passesTransaction(keys KeySet) bool {
 func (r *Replica) hideUnapplied() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, pr := range r.inflight {
+	for _, pr := range r.queue.inflight {
 		if pr.locks {
 			pr.hides = true
 			r.shutGate(unapplied)

@@ -9,33 +9,36 @@ import (
 	"github.com/cachedserver/cached/server/command"
 )
 
-// heldEvents keeps the keyspace events of a speculation until it ends. A run that is rolled back
+// HeldEvents keeps the keyspace events of a speculation until it ends. A run that is rolled back
 // would otherwise announce changes that never happened, and announce them again when it is retried.
-type heldEvents struct {
+type HeldEvents struct {
+	shared *Shared
+	p      int
+
 	mu      sync.Mutex // no other lock is taken while it is held
 	holding bool
 	list    []command.Event
 	ends    []int // length of list after each run that made an entry
 }
 
-// allRuns is the argument of releaseEvents for a speculation that is committed completely.
+// allRuns is the argument of release for a speculation that is committed completely.
 const allRuns = math.MaxInt
 
 // Publish passes the keyspace event of a key to Hooks.Publish, once its change is committed.
-func (r *Replica) Publish(ev *command.Event) {
-	if !r.events.hold(ev) {
-		r.shared.Publish(ev)
+func (h *HeldEvents) Publish(ev *command.Event) {
+	if !h.hold(ev) {
+		h.shared.Publish(ev)
 	}
 }
 
-func (h *heldEvents) begin() {
+func (h *HeldEvents) begin() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.holding = true
 }
 
 // hold keeps a copy of ev and returns true, unless no speculation is open.
-func (h *heldEvents) hold(ev *command.Event) bool {
+func (h *HeldEvents) hold(ev *command.Event) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.holding {
@@ -50,16 +53,15 @@ func (h *heldEvents) hold(ev *command.Event) bool {
 	return true
 }
 
-func (h *heldEvents) endRun() {
+func (h *HeldEvents) endRun() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.ends = append(h.ends, len(h.list))
 }
 
-// releaseEvents publishes the events of the first committed runs, and drops the rest. It must be
+// release publishes the events of the first committed runs, and drops the rest. It must be
 // called with applyMu held, which keeps the events of later changes behind them.
-func (r *Replica) releaseEvents(committed int) {
-	h := &r.events
+func (h *HeldEvents) release(committed int) {
 	h.mu.Lock()
 	list, held := h.list, h.holding
 	if committed == 0 {
@@ -70,18 +72,18 @@ func (r *Replica) releaseEvents(committed int) {
 	h.holding, h.list, h.ends = false, nil, h.ends[:0]
 	h.mu.Unlock()
 	for i := range list {
-		r.shared.Publish(&list[i])
+		h.shared.Publish(&list[i])
 	}
 	if held {
-		r.shared.Speculations.EndSpeculation(r.p)
+		h.shared.Speculations.EndSpeculation(h.p)
 	}
 }
 
-// doubtEvents is called if a write of this node can commit after its leadership has ended. Only a leader publishes
+// doubt is called if a write of this node can commit after its leadership has ended. Only a leader publishes
 // events, and the successor applies the write before it leads.
-func (r *Replica) doubtEvents() {
-	if r.shared.EventsInDoubt != nil {
-		r.shared.EventsInDoubt()
+func (h *HeldEvents) doubt() {
+	if h.shared.EventsInDoubt != nil {
+		h.shared.EventsInDoubt()
 	}
 }
 

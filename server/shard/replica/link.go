@@ -14,7 +14,7 @@ type Link struct{ closed atomic.Bool }
 func (l *Link) Close(replicas []*Replica) {
 	l.closed.Store(true)
 	for _, r := range replicas {
-		completeAll(r.drain(func(b *Request) bool { return b.Link == l }), host.ErrNotLogged)
+		completeAll(r.queue.drain(func(b *Request) bool { return b.Link == l }), host.ErrNotLogged)
 		for _, x := range r.blocked.all() {
 			if x.link == l {
 				r.blocked.redirect(x)

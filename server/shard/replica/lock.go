@@ -17,13 +17,13 @@ func (run *Run) Take(match func(*Turn) bool) *Turn {
 	r := run.replica
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.queued, func(b *Request) bool { return b.locksPartition() && match(b.turn) })
+	i := slices.IndexFunc(r.queue.queued, func(b *Request) bool { return b.locksPartition() && match(b.turn) })
 	if i < 0 || run.s.readOnly {
 		return nil
 	}
-	b := r.queued[i]
-	r.queued, run.grouped = slices.Delete(r.queued, i, i+1), true
-	r.count(-1, -b.Size())
+	b := r.queue.queued[i]
+	r.queue.queued, run.grouped = slices.Delete(r.queue.queued, i, i+1), true
+	r.queue.count(-1, -b.Size())
 	return b.turn
 }
 
@@ -75,7 +75,7 @@ func (run *Run) Pause() {
 	run.hideEffects()
 	run.replica.mu.Lock()
 	run.replica.setRunning(run.s, false)
-	waiting := len(run.replica.waitingReads) > 0
+	waiting := len(run.replica.queue.waitingReads) > 0
 	run.replica.mu.Unlock()
 	if waiting {
 		run.replica.admitWaiting()

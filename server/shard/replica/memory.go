@@ -9,11 +9,11 @@ import (
 const longTransaction = 20
 
 // reportedKeyAges estimates the ages of a partition's keys from the report of its leader.
-func (r *Replica) reportedKeyAges() store.KeyAges {
+func (a *admission) reportedKeyAges() store.KeyAges {
 	var bytes int64
 	var coldness uint64
-	r.admission.controller.Inspect(func(plan memory.Plan) { bytes, coldness = plan.Reported(r.p) })
-	return r.host.Keyspace.EstimateKeyAges(bytes, coldness, r.host.Clock.Millis())
+	a.controller.Inspect(func(plan memory.Plan) { bytes, coldness = plan.Reported(a.p) })
+	return a.host.Keyspace.EstimateKeyAges(bytes, coldness, a.host.Clock.Millis())
 }
 
 // memoryPartition implements memory.Partition, and memory.Queue while mu is held.
@@ -45,8 +45,8 @@ func (m memoryPartition) SizeBeforeTx() (bytes int64, running bool) {
 }
 
 func (m memoryPartition) Pending(prefix string) (waiting, applying int64) {
-	waiting = pendingBytes(m.r.queued, prefix)
-	for _, pr := range m.r.inflight {
+	waiting = pendingBytes(m.r.queue.queued, prefix)
+	for _, pr := range m.r.queue.inflight {
 		switch {
 		case pr.speculation != nil: // the keyspace already has them
 		case pr.applying:

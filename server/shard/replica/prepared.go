@@ -90,9 +90,9 @@ func (r *Replica) applyOutcome(x *preparedTx, committed bool, finish *wire.Entry
 	}
 	if ahead != nil {
 		if r.Leads() { // otherwise the new leader publishes them
-			r.releaseEvents(allRuns)
+			r.Events.release(allRuns)
 		} else {
-			r.releaseEvents(len(ahead.committed))
+			r.Events.release(len(ahead.committed))
 		}
 		r.dropSpeculation(ahead)
 	}
@@ -119,7 +119,7 @@ func (r *Replica) proposeFinish(x *preparedTx, committed bool) {
 		x.finishing.Store(false)
 		return
 	}
-	pr := r.track(nil)
+	pr := r.queue.track(nil)
 	r.mu.Unlock()
 	e := r.head(wire.KindFinish, pr.proposalID)
 	pr.entry = pack.AppendFlag(x.id.Append(e.AppendHead(nil)), committed)

@@ -37,17 +37,17 @@ type proposal struct {
 }
 
 // track adds a proposal of batches to those in flight. It must be called with mu held.
-func (r *Replica) track(list []*Request) *proposal {
-	pr := &proposal{requests: list, plain: len(list) > 0, rooms: r.rooms}
-	r.launch(pr)
+func (q *writeQueue) track(list []*Request) *proposal {
+	pr := &proposal{requests: list, plain: len(list) > 0, rooms: q.rooms}
+	q.launch(pr)
 	return pr
 }
 
 // launch numbers a proposal, and adds it to those in flight. It must be called with mu held.
-func (r *Replica) launch(pr *proposal) {
-	r.lastProposalID++
-	pr.proposalID = r.lastProposalID
-	r.inflight = append(r.inflight, pr)
+func (q *writeQueue) launch(pr *proposal) {
+	q.lastProposalID++
+	pr.proposalID = q.lastProposalID
+	q.inflight = append(q.inflight, pr)
 }
 
 // pack encodes a proposal of batches.
@@ -79,12 +79,12 @@ func (r *Replica) propose(pr *proposal, failed func(error)) {
 // proposed only if no other entry will advance the time. failed may be nil.
 func (r *Replica) proposeUnqueued(kind uint8, body []byte, failed func(error)) bool {
 	r.mu.Lock()
-	idle := len(r.inflight) == 0 && len(r.queued) == 0 && r.state.get().hidden == 0
-	if r.working || !r.takesEntry() || kind == wire.KindTick && !idle {
+	idle := len(r.queue.inflight) == 0 && len(r.queue.queued) == 0 && r.state.get().hidden == 0
+	if r.queue.working || !r.takesEntry() || kind == wire.KindTick && !idle {
 		r.mu.Unlock()
 		return false
 	}
-	pr, now := r.track(nil), r.Clock.Now() // under mu, because a later entry must not have an earlier time
+	pr, now := r.queue.track(nil), r.Clock.Now() // under mu, because a later entry must not have an earlier time
 	r.mu.Unlock()
 	e := r.headAt(kind, pr.proposalID, now)
 	pr.entry = append(e.AppendHead(nil), body...)
@@ -100,7 +100,7 @@ func (r *Replica) proposalOf(e *wire.Entry) *proposal {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, pr := range r.inflight {
+	for _, pr := range r.queue.inflight {
 		if pr.proposalID == e.ProposalID {
 			pr.applying = true
 			return pr
@@ -110,13 +110,13 @@ func (r *Replica) proposalOf(e *wire.Entry) *proposal {
 }
 
 // applied removes an applied proposal from inflight.
-func (r *Replica) applied(pr *proposal) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if i := slices.Index(r.inflight, pr); i >= 0 {
-		r.inflight = slices.Delete(r.inflight, i, i+1)
-		r.state.fire(pr.ends)
-		r.retire(pr)
+func (q *writeQueue) applied(pr *proposal) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if i := slices.Index(q.inflight, pr); i >= 0 {
+		q.inflight = slices.Delete(q.inflight, i, i+1)
+		q.state.fire(pr.ends)
+		q.retire(pr)
 	}
 }
 
@@ -126,8 +126,8 @@ func (r *Replica) fail(pr *proposal, err error) {
 	var mine bool
 	if errors.Is(err, cluster.ErrBusy) {
 		err = host.ErrNotLogged
-		left, mine = r.refused(pr)
-	} else if mine = r.untrack(pr); mine {
+		left, mine = r.queue.refused(pr)
+	} else if mine = r.queue.untrack(pr); mine {
 		left = pr.requests // abandonInFlight can no longer take them
 	}
 	if !mine { // Apply completes the requests
@@ -137,7 +137,7 @@ func (r *Replica) fail(pr *proposal, err error) {
 	r.shared.rounds.Withdraw(pr.round)
 	r.advanceAndFlush()
 	if !errors.Is(err, host.ErrNotLogged) && !errors.Is(err, cluster.ErrNotLeader) {
-		r.doubtEvents()
+		r.Events.doubt()
 	} else if pr.speculation != nil {
 		r.host.Go(func() { r.rollBack(pr.speculation, err) }) // Raft's callback must not block
 	}
@@ -146,21 +146,21 @@ func (r *Replica) fail(pr *proposal, err error) {
 }
 
 // untrack removes a proposal from inflight. It returns false if it is being applied or has already ended.
-func (r *Replica) untrack(pr *proposal) (was bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.remove(pr)
+func (q *writeQueue) untrack(pr *proposal) (was bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.remove(pr)
 }
 
 // remove is untrack with mu held.
-func (r *Replica) remove(pr *proposal) (was bool) {
-	i := slices.Index(r.inflight, pr)
+func (q *writeQueue) remove(pr *proposal) (was bool) {
+	i := slices.Index(q.inflight, pr)
 	if i < 0 || pr.applying {
 		return false
 	}
-	r.inflight = slices.Delete(r.inflight, i, i+1)
-	r.state.fire(pr.ends)
-	r.retire(pr)
+	q.inflight = slices.Delete(q.inflight, i, i+1)
+	q.state.fire(pr.ends)
+	q.retire(pr)
 	if pr.speculation != nil {
 		pr.speculation.failed = true
 	}
@@ -169,31 +169,31 @@ func (r *Replica) remove(pr *proposal) (was bool) {
 
 // refused removes a proposal that the log has refused, and requeues its requests. It returns them instead if they have
 // already run or the leadership has ended.
-func (r *Replica) refused(pr *proposal) (left []*Request, was bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !r.remove(pr) {
+func (q *writeQueue) refused(pr *proposal) (left []*Request, was bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.remove(pr) {
 		return nil, false
 	}
-	if r.rooms == pr.rooms { // otherwise the log has taken entries again
-		r.state.fire(onLogRefused)
+	if q.rooms == pr.rooms { // otherwise the log has taken entries again
+		q.state.fire(onLogRefused)
 	}
-	if pr.effects || !r.Leads() {
+	if pr.effects || !q.state.leads() {
 		return pr.requests, true
 	}
-	r.pushFront(pr.requests)
+	q.pushFront(pr.requests)
 	return nil, true
 }
 
 // requeue takes back a proposal that was not given to the log.
-func (r *Replica) requeue(pr *proposal) {
-	r.mu.Lock()
-	r.remove(pr)
-	leads := r.Leads()
+func (q *writeQueue) requeue(pr *proposal) {
+	q.mu.Lock()
+	q.remove(pr)
+	leads := q.state.leads()
 	if leads {
-		r.pushFront(pr.requests)
+		q.pushFront(pr.requests)
 	}
-	r.mu.Unlock()
+	q.mu.Unlock()
 	if !leads {
 		completeAll(pr.requests, host.ErrNotLogged)
 	}
@@ -219,9 +219,9 @@ func (r *Replica) headAt(kind uint8, id uint64, now int64) wire.Entry {
 
 // retire releases the entry of a proposal that has left inflight. The goroutine that works on the queue reads entries
 // without mu, so the release waits for its next step. It must be called with mu held.
-func (r *Replica) retire(pr *proposal) {
-	if r.working {
-		r.retired = append(r.retired, pr.entry)
+func (q *writeQueue) retire(pr *proposal) {
+	if q.working {
+		q.retired = append(q.retired, pr.entry)
 	} else {
 		bufpool.Release(pr.entry)
 	}

@@ -48,28 +48,28 @@ func (r *Replica) next() step {
 	case !r.takesEntry():
 		return stepNone
 	case s.phase == phaseDraining:
-		if len(r.inflight) > 0 || s.hidden != 0 {
+		if len(r.queue.inflight) > 0 || s.hidden != 0 {
 			return stepNone
 		}
 		return stepRetime
-	case len(r.queued) == 0:
+	case len(r.queue.queued) == 0:
 		return stepNone
-	case r.queued[0].move != nil:
-		if s.hidden != 0 || r.queued[0].move.encode != nil && len(r.inflight) > 0 {
+	case r.queue.queued[0].move != nil:
+		if s.hidden != 0 || r.queue.queued[0].move.encode != nil && len(r.queue.inflight) > 0 {
 			return stepNone
 		}
 		return stepMove
-	case r.mustSpeculate(r.queued[0]) || r.queued[0].evict != nil && s.hidden != 0:
-		switch b := r.queued[0]; {
+	case r.mustSpeculate(r.queue.queued[0]) || r.queue.queued[0].evict != nil && s.hidden != 0:
+		switch b := r.queue.queued[0]; {
 		case !r.mayFollow(b):
 			return stepNone
-		case r.inRound || b.long() || b.evict != nil:
+		case r.queue.inRound || b.long() || b.evict != nil:
 			return stepSpeculate
 		}
 		return stepJoin
-	case r.queued[0].evict != nil:
+	case r.queue.queued[0].evict != nil:
 		return stepEvict
-	case !r.inRound:
+	case !r.queue.inRound:
 		return stepJoin
 	case r.precedesRun():
 		return stepSpeculate
@@ -81,7 +81,7 @@ func (r *Replica) next() step {
 // request. Otherwise a mixed workload would log two entries per round. It must be called with mu held.
 func (r *Replica) precedesRun() bool {
 	size := 0
-	for _, b := range r.queued {
+	for _, b := range r.queue.queued {
 		switch size += b.Size() + int(b.growth); {
 		case size > maxJoined || b.long() || b.needsPlainEntry() || b.evict != nil || b.Count == 0:
 			return false
@@ -96,7 +96,7 @@ func (r *Replica) precedesRun() bool {
 // after they commit. It must be called with mu held.
 func (r *Replica) takesEntry() bool {
 	s := r.state.get()
-	return s.takesEntries() && len(r.inflight) < maxInflight && (s.hidden == 0 || r.idleSpeculation() != nil)
+	return s.takesEntries() && len(r.queue.inflight) < maxInflight && (s.hidden == 0 || r.idleSpeculation() != nil)
 }
 
 // take claims the next step and returns its proposal, with applyMu locked if it is a run. If there is no step, it
@@ -104,53 +104,53 @@ func (r *Replica) takesEntry() bool {
 func (r *Replica) take() *proposal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	releaseAll(&r.retired)
-	waits := len(r.queued) > 0 && r.Clock.waitsForClock() // first, because next depends on the clock's verdict
+	releaseAll(&r.queue.retired)
+	waits := len(r.queue.queued) > 0 && r.Clock.waitsForClock() // first, because next depends on the clock's verdict
 	switch s := r.next(); {
 	case (s == stepPropose || s == stepSpeculate) && waits:
 	case s == stepPropose:
-		pr := r.track(r.dequeue(r.entryEnd()))
+		pr := r.queue.track(r.queue.dequeue(r.entryEnd()))
 		pr.round = r.shared.rounds.Join(len(pr.requests))
 		return pr
 	case s == stepRetime:
-		pr := r.track(nil)
+		pr := r.queue.track(nil)
 		pr.ends = onRetimeEnded
 		r.state.fire(onRetimeProposed)
 		return pr
 	case s == stepMove:
-		pr := r.track(r.dequeue(1))
+		pr := r.queue.track(r.queue.dequeue(1))
 		pr.plain = false // no run may build on it
 		return pr
 	case s == stepEvict:
-		return r.track(r.dequeue(1))
+		return r.queue.track(r.queue.dequeue(1))
 	case s == stepRead && r.applyMu.TryLock():
-		return &proposal{requests: r.dequeue(1), effects: true, readOnly: true, before: r.preparedWith(viewBefore), rooms: r.rooms}
+		return &proposal{requests: r.queue.dequeue(1), effects: true, readOnly: true, before: r.preparedWith(viewBefore), rooms: r.queue.rooms}
 	case s == stepSpeculate && r.applyMu.TryLock(): // otherwise its holder advances the queue afterwards
-		list := r.dequeue(r.speculationEnd())
+		list := r.queue.dequeue(r.queue.speculationEnd())
 		ahead := r.speculated.Load()
 		if ahead != nil {
 			ahead.open = true
 			r.setRunning(ahead, true)
 		}
-		pr := &proposal{requests: list, effects: true, rooms: r.rooms, speculation: ahead}
-		if r.inRound && !list[0].long() {
+		pr := &proposal{requests: list, effects: true, rooms: r.queue.rooms, speculation: ahead}
+		if r.queue.inRound && !list[0].long() {
 			pr.round = r.shared.rounds.Join(len(list))
 		}
-		r.inRound = r.inRound && len(r.queued) > 0 // batches that arrive during the run wait for the next round
+		r.queue.inRound = r.queue.inRound && len(r.queue.queued) > 0 // batches that arrive during the run wait for the next round
 		return pr
-	case s == stepJoin && !r.awaitsRound:
-		r.awaitsRound = true
+	case s == stepJoin && !r.queue.awaitsRound:
+		r.queue.awaitsRound = true
 		r.shared.rounds.Enlist(r)
 	}
-	r.working, r.inRound = false, false
+	r.queue.working, r.queue.inRound = false, false
 	return nil
 }
 
 // advance performs all possible steps, unless another goroutine is already doing so.
 func (r *Replica) advance() {
 	r.mu.Lock()
-	busy := r.working
-	r.working = true
+	busy := r.queue.working
+	r.queue.working = true
 	r.mu.Unlock()
 	if !busy {
 		r.work()
@@ -191,7 +191,7 @@ func (r *Replica) speculateInBackground(pr *proposal) bool {
 // JoinRound implements host.RoundMember.
 func (r *Replica) JoinRound() {
 	r.mu.Lock()
-	r.awaitsRound, r.inRound = false, true
+	r.queue.awaitsRound, r.queue.inRound = false, true
 	r.mu.Unlock()
 	r.advance()
 }
@@ -247,22 +247,22 @@ func (r *Replica) add(b *Request) (idle bool, err error) {
 	if r.host.Fenced() {
 		r.admission.refuseFencedCommands(b)
 	}
-	at := len(r.queued)
+	at := len(r.queue.queued)
 	if b.evict != nil && r.host.Layout().Central(r.p) {
 		// Scripts may store much more than they were admitted for, and no other partition can evict meanwhile.
-		if i := slices.IndexFunc(r.queued, func(q *Request) bool { return q.turn != nil }); i >= 0 {
+		if i := slices.IndexFunc(r.queue.queued, func(q *Request) bool { return q.turn != nil }); i >= 0 {
 			at = i
 		}
 	}
-	r.queued = slices.Insert(r.queued, at, b)
-	r.count(1, b.Size())
-	return !r.working && !r.awaitsRound, nil
+	r.queue.queued = slices.Insert(r.queue.queued, at, b)
+	r.queue.count(1, b.Size())
+	return !r.queue.working && !r.queue.awaitsRound, nil
 }
 
 // count adjusts the queue's counters. It must be called with mu held.
-func (r *Replica) count(batches, bytes int) {
-	r.queuedBatches.Add(int64(batches))
-	r.queuedBytes.Add(int64(bytes))
+func (q *writeQueue) count(batches, bytes int) {
+	q.queuedBatches.Add(int64(batches))
+	q.queuedBytes.Add(int64(bytes))
 }
 
 // queuedBytes returns the total size of the node's queues.
@@ -274,30 +274,30 @@ func (s *Shared) queuedBytes() (sum int64) {
 }
 
 // dequeue takes the first n batches. It must be called with mu held.
-func (r *Replica) dequeue(n int) []*Request {
-	list := slices.Clone(r.queued[:n])
-	r.queued = slices.Delete(r.queued, 0, n)
-	r.count(-n, -sizeOf(list))
+func (q *writeQueue) dequeue(n int) []*Request {
+	list := slices.Clone(q.queued[:n])
+	q.queued = slices.Delete(q.queued, 0, n)
+	q.count(-n, -sizeOf(list))
 	return list
 }
 
 // entryEnd returns how many queued requests form the next plain entry. The first is always included, because next has
 // chosen it, even if a client has blocked on its key since. It must be called with mu held.
 func (r *Replica) entryEnd() (n int) {
-	for size := 0; n == 0 || n < len(r.queued) && size+r.queued[n].Size() <= wire.MaxEntry && r.queued[n].evict == nil && r.queued[n].move == nil && !r.mustSpeculate(r.queued[n]); n++ {
-		size += r.queued[n].Size()
+	for size := 0; n == 0 || n < len(r.queue.queued) && size+r.queue.queued[n].Size() <= wire.MaxEntry && r.queue.queued[n].evict == nil && r.queue.queued[n].move == nil && !r.mustSpeculate(r.queue.queued[n]); n++ {
+		size += r.queue.queued[n].Size()
 	}
 	return n
 }
 
 // speculationEnd returns how many queued requests share the next run. A long request starts a new run, so that it does
 // not delay earlier ones. It must be called with mu held.
-func (r *Replica) speculationEnd() (n int) {
-	if r.queued[0].locksPartition() {
+func (q *writeQueue) speculationEnd() (n int) {
+	if q.queued[0].locksPartition() {
 		return 1
 	}
-	for size := 0; n == 0 || n < len(r.queued) && size < wire.MaxEntry && !r.queued[n].long() && !r.queued[n].needsPlainEntry(); n++ {
-		size += r.queued[n].Size()
+	for size := 0; n == 0 || n < len(q.queued) && size < wire.MaxEntry && !q.queued[n].long() && !q.queued[n].needsPlainEntry(); n++ {
+		size += q.queued[n].Size()
 	}
 	return n
 }
@@ -311,16 +311,16 @@ func (r *Replica) mustSpeculate(b *Request) bool {
 		return true
 	}
 	wakesNobody := func(key []byte) bool { return !r.host.Engine.Waited(key) }
-	return b.Has(wire.FlagWrites) && r.host.Engine.Waiting() && !r.eachChanged(b, wakesNobody)
+	return b.Has(wire.FlagWrites) && r.host.Engine.Waiting() && !b.eachChanged(r.host.Table, wakesNobody)
 }
 
 // eachChanged visits the keys that a request may change. It returns false if visit does, or if any key may change.
-func (r *Replica) eachChanged(b *Request, visit func(key []byte) bool) bool {
+func (b *Request) eachChanged(table *command.Table, visit func(key []byte) bool) bool {
 	d := pack.Reader{Rest: b.Body}
 	var args, keys [][]byte
 	for d.More() {
 		args = wire.ReadArgs(&d, args)
-		cmd, err := r.host.Table.Resolve(args)
+		cmd, err := table.Resolve(args)
 		if err != nil || cmd.Is(command.Read) {
 			continue
 		}
@@ -338,16 +338,16 @@ func (r *Replica) eachChanged(b *Request, visit func(key []byte) bool) bool {
 }
 
 // pushFront puts batches at the head of the queue. It must be called with mu held.
-func (r *Replica) pushFront(list []*Request) {
-	r.queued = slices.Insert(r.queued, 0, list...)
-	r.count(len(list), sizeOf(list))
+func (q *writeQueue) pushFront(list []*Request) {
+	q.queued = slices.Insert(q.queued, 0, list...)
+	q.count(len(list), sizeOf(list))
 }
 
 // Room resumes the queue when the log accepts entries again.
 func (r *Replica) Room() {
 	r.mu.Lock()
 	r.state.fire(onLogFreed)
-	r.rooms++
+	r.queue.rooms++
 	r.mu.Unlock()
 	r.advanceLater()
 }
@@ -368,7 +368,7 @@ func (r *Replica) failOverdue(now int64) {
 	abandoned := r.host.Abandoned()
 	over := func(b *Request) bool { return b.Deadline != 0 && (b.Deadline <= now || abandoned) }
 	down, readOnly := r.homeIsDown(now), r.ReadOnly()
-	late := r.drain(func(b *Request) bool {
+	late := r.queue.drain(func(b *Request) bool {
 		return down && b.holdsLocks() || (r.state.get().log == logFull || down || readOnly) && over(b)
 	})
 	why := host.ErrLogFull
@@ -377,23 +377,23 @@ func (r *Replica) failOverdue(now int64) {
 	}
 	if down || readOnly {
 		r.mu.Lock()
-		late = append(late, extractRequests(&r.waitingReads, over)...)
+		late = append(late, extractRequests(&r.queue.waitingReads, over)...)
 		r.mu.Unlock()
 	}
 	completeAll(late, why)
 }
 
 // drain removes the matching requests from the queue and returns them. match is called with mu held.
-func (r *Replica) drain(match func(*Request) bool) []*Request {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	list := extractRequests(&r.queued, match)
-	r.count(-len(list), -sizeOf(list))
+func (q *writeQueue) drain(match func(*Request) bool) []*Request {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	list := extractRequests(&q.queued, match)
+	q.count(-len(list), -sizeOf(list))
 	return list
 }
 
 // Queued implements host.RoundMember.
-func (r *Replica) Queued() int { return int(r.queuedBatches.Load()) }
+func (r *Replica) Queued() int { return int(r.queue.queuedBatches.Load()) }
 
 // Drain returns when a partition that this node leads has finished the writes that were queued before
 // the call. It logs an empty batch behind them.

@@ -17,7 +17,7 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 	eviction := &Request{Batch: wire.Batch{Flags: wire.FlagWrites}, evict: &memory.Eviction{}}
 	behindRun := func(change func(*Replica, *speculation)) func(*Replica) {
 		return func(r *Replica) {
-			s := &speculation{runs: []*proposal{r.track([]*Request{{Batch: wire.Batch{Seq: 1}}})}}
+			s := &speculation{runs: []*proposal{r.queue.track([]*Request{{Batch: wire.Batch{Seq: 1}}})}}
 			s.runs[0].speculation = s
 			r.speculated.Store(s)
 			r.shutGate(speculating)
@@ -29,7 +29,7 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 	beforeScript := func(slow bool, inflight ...*proposal) func(*Replica) {
 		return func(r *Replica) {
 			b := &Request{Batch: wire.Batch{Flags: script.Flags, Count: 1}, turn: &Turn{Batch: &engine.Batch{MayRunLong: slow}}}
-			r.inRound, r.inflight, r.queued = true, inflight, append(r.queued, b)
+			r.queue.inRound, r.queue.inflight, r.queue.queued = true, inflight, append(r.queue.queued, b)
 		}
 	}
 	for _, x := range []struct {
@@ -38,18 +38,18 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 		change func(*Replica)
 		want   step
 	}{
-		{"a write, and its round has begun", write, func(r *Replica) { r.inRound = true }, stepPropose},
+		{"a write, and its round has begun", write, func(r *Replica) { r.queue.inRound = true }, stepPropose},
 		{"a write before a script", counted, beforeScript(false), stepSpeculate},
 		{"a write before a slow script", counted, beforeScript(true), stepPropose},
 		{"a write before a script that must wait", counted, beforeScript(false, new(proposal)), stepPropose},
 		{"a write with a large result before a script", large, beforeScript(false), stepPropose},
 		{"a write, between rounds", write, func(*Replica) {}, stepJoin},
 		{"a script, between rounds", script, func(*Replica) {}, stepJoin},
-		{"a script, and its round has begun", script, func(r *Replica) { r.inRound = true }, stepSpeculate},
-		{"a script, and an entry is in flight that cannot be applied early", script, func(r *Replica) { r.inflight = []*proposal{{}} }, stepNone},
-		{"a write, and an entry is in flight", write, func(r *Replica) { r.inflight = []*proposal{{}} }, stepJoin},
+		{"a script, and its round has begun", script, func(r *Replica) { r.queue.inRound = true }, stepSpeculate},
+		{"a script, and an entry is in flight that cannot be applied early", script, func(r *Replica) { r.queue.inflight = []*proposal{{}} }, stepNone},
+		{"a write, and an entry is in flight", write, func(r *Replica) { r.queue.inflight = []*proposal{{}} }, stepJoin},
 		{"a write, and a prepare is in flight whose run was rolled back", write, func(r *Replica) { r.state.fire(onPrepareProposed) }, stepNone},
-		{"a write, and many entries are in flight", write, func(r *Replica) { r.inflight = make([]*proposal, maxInflight) }, stepNone},
+		{"a write, and many entries are in flight", write, func(r *Replica) { r.queue.inflight = make([]*proposal, maxInflight) }, stepNone},
 		{"what was speculated is not committed", write, func(r *Replica) { r.shutGate(speculating) }, stepNone},
 		{"a write behind a run", write, behindRun(func(*Replica, *speculation) {}), stepJoin},
 		{"a write behind a transaction over several partitions", write, behindRun(func(_ *Replica, s *speculation) { s.locked = true }), stepNone},
@@ -57,13 +57,13 @@ func TestWhatCanBeDoneWithAQueue(t *testing.T) {
 		{"a script behind a run", script, behindRun(func(*Replica, *speculation) {}), stepJoin},
 		{"a script behind a run that has failed", script, behindRun(func(_ *Replica, s *speculation) { s.failed = true }), stepNone},
 		{"a script behind the last of many runs", script, behindRun(func(_ *Replica, s *speculation) { s.closed = true }), stepNone},
-		{"a script behind a run and a tick", script, behindRun(func(r *Replica, _ *speculation) { r.track(nil) }), stepNone},
-		{"a script behind a run that a read waits for", script, behindRun(func(r *Replica, _ *speculation) { r.waitingReads = []*Request{{}} }), stepNone},
+		{"a script behind a run and a tick", script, behindRun(func(r *Replica, _ *speculation) { r.queue.track(nil) }), stepNone},
+		{"a script behind a run that a read waits for", script, behindRun(func(r *Replica, _ *speculation) { r.queue.waitingReads = []*Request{{}} }), stepNone},
 		{"the log is full", write, func(r *Replica) { r.state.fire(onLogRefused) }, stepNone},
 		{"the log is full, and a script would be run in vain", script, func(r *Replica) { r.state.fire(onLogRefused) }, stepNone},
 		{"another node leads", write, func(r *Replica) { r.state.fire(onDeposed) }, stepNone},
 	} {
-		r := &Replica{host: &host.Host{Config: host.Config{Engine: &engine.Engine{}}}, Marks: new(marks.State), writeQueue: writeQueue{queued: []*Request{x.queued}}}
+		r := &Replica{host: &host.Host{Config: host.Config{Engine: &engine.Engine{}}}, Marks: new(marks.State), queue: writeQueue{queued: []*Request{x.queued}}}
 		r.state.fire(onElected)
 		x.change(r)
 		if got := r.next(); got != x.want {
@@ -78,9 +78,9 @@ func TestAnEntryTakesTheFirstBatch(t *testing.T) {
 	r := &Replica{}
 	first, second := new(Request), new(Request)
 	first.Flags, second.Flags = wire.FlagSpeculate, wire.FlagSpeculate
-	r.queued = []*Request{first, second}
-	if list := r.dequeue(r.entryEnd()); len(list) != 1 || list[0] != first || len(r.queued) != 1 {
-		t.Errorf("%d batches are taken, %d left", len(list), len(r.queued))
+	r.queue.queued = []*Request{first, second}
+	if list := r.queue.dequeue(r.entryEnd()); len(list) != 1 || list[0] != first || len(r.queue.queued) != 1 {
+		t.Errorf("%d batches are taken, %d left", len(list), len(r.queue.queued))
 	}
 }
 
@@ -95,12 +95,12 @@ func TestWaitingTransactionsShareOneEntry(t *testing.T) {
 	}
 	plain := new(Request)
 	plain.Flags = wire.FlagWrites
-	r.queued = []*Request{plain, transaction(true), transaction(false), plain, transaction(false), transaction(true), plain}
+	r.queue.queued = []*Request{plain, transaction(true), transaction(false), plain, transaction(false), transaction(true), plain}
 	for _, want := range []int{1, 4, 2, 0} {
-		if len(r.queued) == 0 {
+		if len(r.queue.queued) == 0 {
 			break
 		}
-		list := r.dequeue(r.speculationEnd())
+		list := r.queue.dequeue(r.queue.speculationEnd())
 		if len(list) != want {
 			t.Errorf("%d go together, want %d", len(list), want)
 		}

@@ -13,11 +13,11 @@ import (
 	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // reader runs read-only batches. Several readers may run concurrently.
 type reader struct {
+	host  *host.Host
 	call  engine.Call
 	out   protocol.Writer
 	args  [][]byte
@@ -26,9 +26,9 @@ type reader struct {
 	reservation *reserve.Reservation // empty between two batches
 }
 
-func newReader(ks *store.Keyspace) *reader {
-	rd := &reader{reservation: new(reserve.Reservation).Init(ks.Reservations())}
-	rd.call.DB, rd.call.Out = ks.View(), &rd.out
+func newReader(h *host.Host) *reader {
+	rd := &reader{host: h, reservation: new(reserve.Reservation).Init(h.Keyspace.Reservations())}
+	rd.call.DB, rd.call.Out = h.Keyspace.View(), &rd.out
 	return rd
 }
 
@@ -61,7 +61,7 @@ func (r *Replica) finishRead(b *Request) {
 	case b.unwound():
 		r.retryRead(b)
 	case b.after != nil:
-		r.holdReply(b)
+		r.queue.holdReply(b)
 	case b.before != nil:
 		r.confirmUndecided(b.before, []*Request{b}, func() { b.Done(nil) })
 	default:
@@ -95,7 +95,7 @@ func (r *Replica) readAt(gate uint64, b *Request, needsLease bool) (handled bool
 	if gate&1 != 0 && r.heldByTransaction() {
 		rd.call.DB.WatchDeadlines(rd.call.Now)
 	}
-	r.readNow(rd, b)
+	rd.readNow(b)
 	sawExpiry, uncommitted := rd.call.DB.SawDeadline(), rd.call.DB.EndExpiryWatch()
 	rd.call.DB.WatchDeadlines(0)
 	stable := r.gate.Load() == gate && !sawExpiry
@@ -124,7 +124,7 @@ func (r *Replica) awaitGate(b *Request) {
 	r.mu.Lock()
 	retries := b.interruptions == 0 || b.interruptions < maxInterruptions && r.script.speculation != nil
 	if r.state.get().hidden != 0 && (!retries || !r.mayRead(b)) && r.Leads() {
-		r.waitingReads = append(r.waitingReads, b)
+		r.queue.waitingReads = append(r.queue.waitingReads, b)
 		r.mu.Unlock()
 		return
 	}
@@ -154,7 +154,7 @@ func (rd *reader) prepare(clk *Clock, b *Request) {
 }
 
 // readNow runs the commands of a batch for which the reader is prepared.
-func (r *Replica) readNow(rd *reader, b *Request) {
+func (rd *reader) readNow(b *Request) {
 	c := &rd.call
 	attempt := &c.Budget.Own
 	if attempt.Reservation, attempt.OnShortage = rd.reservation, command.Unwind; b.large != nil {
@@ -168,17 +168,17 @@ func (r *Replica) readNow(rd *reader, b *Request) {
 	d := pack.Reader{Rest: b.Body}
 	for d.More() {
 		rd.args = wire.ReadArgs(&d, rd.args)
-		cmd, err := r.host.Table.Resolve(rd.args)
+		cmd, err := rd.host.Table.Resolve(rd.args)
 		if err == nil && (cmd.Run == nil || !cmd.Is(command.Read)) {
 			err = protocol.UnknownCommand(rd.args)
 		}
 		if err != nil {
 			rd.out.Error(err)
 		} else {
-			c.Cmd, c.Args, c.Rand = cmd, rd.args, command.NewRand(r.host.NewSeed())
-			began := r.host.Slow.BeginCall(c)
-			r.host.Engine.Read(c)
-			r.host.Slow.EndCall(c, began)
+			c.Cmd, c.Args, c.Rand = cmd, rd.args, command.NewRand(rd.host.NewSeed())
+			began := rd.host.Slow.BeginCall(c)
+			rd.host.Engine.Read(c)
+			rd.host.Slow.EndCall(c, began)
 		}
 		if attempt.Deferred() > 0 { // the remaining replies are only measured
 			rd.out.Truncate(0)
@@ -193,7 +193,7 @@ func (r *Replica) readNow(rd *reader, b *Request) {
 	b.oversize = attempt.Deferred()
 	c.ForgetArgs()
 	if rd.reservation.Held() {
-		r.keepReservation(rd, b)
+		rd.keepReservation(b)
 	}
 }
 
@@ -227,14 +227,14 @@ type largeRead struct {
 func (b *Request) unwound() bool { return b.large != nil && b.large.attempt.Unwound() }
 
 // keepReservation moves the reader's reservation to a batch, which releases it once the answer is delivered.
-func (r *Replica) keepReservation(rd *reader, b *Request) {
+func (rd *reader) keepReservation(b *Request) {
 	large, done := &largeRead{attempt: rd.call.Budget.Own}, b.Done
-	rd.reservation = new(reserve.Reservation).Init(r.host.Keyspace.Reservations())
+	rd.reservation = new(reserve.Reservation).Init(rd.host.Keyspace.Reservations())
 	b.large, b.Done = large, func(err error) {
 		b.large, b.Done = nil, done
 		done(err)
 		large.attempt.Reservation.Release()
-		r.host.ReleasePeers(&large.peers)
+		rd.host.ReleasePeers(&large.peers)
 	}
 }
 

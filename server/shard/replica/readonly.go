@@ -25,40 +25,40 @@ func (r *Replica) setReadOnly(on bool) {
 		return
 	}
 	r.transition(onDisksFailed)
-	if s := r.speculated.Load(); s != nil && r.hasRunsInFlight(s) {
+	if s := r.speculated.Load(); s != nil && r.queue.hasRunsInFlight(s) {
 		r.host.Go(func() { r.rollBack(s, host.ErrLogFull) })
 	}
 	if x := r.prepared.Load(); x != nil && r.Leads() && r.viewIsOutdated(x) {
 		r.host.Go(func() { r.updateView(x) })
 	}
 	r.openGate(unapplied) // the transaction still locks the partitions that it has read; see txn/unlock.go
-	writers, readers := r.abandonInFlight()
-	completeAll(append(writers, r.drain(r.isInFlight)...), cluster.ErrUnknown)
+	writers, readers := r.queue.abandonInFlight(r.host.Table)
+	completeAll(append(writers, r.queue.drain(r.queue.isInFlight)...), cluster.ErrUnknown)
 	completeAll(readers, host.ErrNotLogged)
-	completeAll(r.drain(func(b *Request) bool { return b.turn == nil }), host.ErrLogFull)
+	completeAll(r.queue.drain(func(b *Request) bool { return b.turn == nil }), host.ErrLogFull)
 	r.advanceLater()
 }
 
-func (r *Replica) hasRunsInFlight(s *speculation) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return !s.ended && slices.ContainsFunc(r.inflight, func(pr *proposal) bool { return pr.speculation == s })
+func (q *writeQueue) hasRunsInFlight(s *speculation) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return !s.ended && slices.ContainsFunc(q.inflight, func(pr *proposal) bool { return pr.speculation == s })
 }
 
 // abandonInFlight detaches the batches from the proposals in flight. The proposals stay, so that no later
 // run is based on a state without them. readers have seen the effects of a run, and changed nothing.
-func (r *Replica) abandonInFlight() (writers, readers []*Request) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.working { // a proposal may still be being encoded
+func (q *writeQueue) abandonInFlight(table *command.Table) (writers, readers []*Request) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.working { // a proposal may still be being encoded
 		return nil, nil
 	}
-	for _, pr := range r.inflight {
+	for _, pr := range q.inflight {
 		if pr.applying || pr.speculation != nil && !pr.speculation.ended {
 			continue
 		}
 		if pr.renews == nil && (pr.plain || pr.effects) {
-			pr.renews = r.renewedBy(pr.entry)
+			pr.renews = renewedBy(table, pr.entry)
 		}
 		for _, b := range pr.requests {
 			pr.abandoned = append(pr.abandoned, b.ID())
@@ -71,13 +71,13 @@ func (r *Replica) abandonInFlight() (writers, readers []*Request) {
 
 // nextReadOnly is next in read-only mode. It must be called with mu held.
 func (r *Replica) nextReadOnly() step {
-	if len(r.queued) == 0 || !r.Leads() || r.state.get().phase == phaseRetiming {
+	if len(r.queue.queued) == 0 || !r.Leads() || r.state.get().phase == phaseRetiming {
 		return stepNone
 	}
 	if r.state.get().hidden != 0 && r.preparedWith(viewBefore) == nil && r.preparedWith(viewOutcome) == nil {
 		return stepNone
 	}
-	if b := r.queued[0]; b.turn == nil || r.isInFlight(b) {
+	if b := r.queue.queued[0]; b.turn == nil || r.queue.isInFlight(b) {
 		return stepNone
 	}
 	return stepRead
@@ -85,8 +85,8 @@ func (r *Replica) nextReadOnly() step {
 
 // isInFlight reports whether b is the retry of a batch that is in flight. It must not run in read-only mode,
 // because it might report that nothing was changed. It must be called with mu held.
-func (r *Replica) isInFlight(b *Request) bool {
-	return b.Seq != 0 && slices.ContainsFunc(r.inflight, func(pr *proposal) bool {
+func (q *writeQueue) isInFlight(b *Request) bool {
+	return b.Seq != 0 && slices.ContainsFunc(q.inflight, func(pr *proposal) bool {
 		return slices.ContainsFunc(pr.requests, b.same) || slices.Contains(pr.abandoned, b.ID())
 	})
 }
@@ -118,7 +118,7 @@ func (r *Replica) pendingRenewals() (rn renewals) {
 	if x := r.prepared.Load(); x != nil && x.view != viewOutcome {
 		rn.sets = append(rn.sets, &x.keys)
 	}
-	for _, pr := range r.inflight {
+	for _, pr := range r.queue.inflight {
 		if pr.renews != nil {
 			rn.sets = append(rn.sets, pr.renews)
 		} else if pr.plain || pr.effects {
@@ -129,16 +129,16 @@ func (r *Replica) pendingRenewals() (rn renewals) {
 }
 
 // renewedBy returns the sorted keys that an entry may renew.
-func (r *Replica) renewedBy(entry []byte) *KeySet {
+func renewedBy(table *command.Table, entry []byte) *KeySet {
 	e, keys := wire.MustReadEntry(entry), new(KeySet)
 	if e.Kind == wire.KindBatches {
-		eachWrite(r.host.Table, &e, func(cmd *command.Command, args [][]byte) {
+		eachWrite(table, &e, func(cmd *command.Command, args [][]byte) {
 			if cmd.HasKeys() && !overwrites(cmd, args) {
 				keys.Add(cmd, args)
 			}
 		})
 	} else {
-		keys.AddEntry(r.host.Table, &e)
+		keys.AddEntry(table, &e)
 	}
 	slices.Sort(keys.hashes)
 	return keys

@@ -42,7 +42,7 @@ type Shared struct {
 func NewShared(h *host.Host, rounds *host.Rounds, homes Homes, hooks Hooks) *Shared {
 	s := &Shared{Hooks: hooks, Speculations: noObserver{}, ExpiryDue: make(chan struct{}, 1), rounds: rounds, homes: homes}
 	s.node = fsm.Node{Engine: h.Engine, Table: h.Table, Settings: h.Settings, Slow: h.Slow, Cluster: h}
-	s.readers.New = func() any { return newReader(h.Keyspace) }
+	s.readers.New = func() any { return newReader(h) }
 	return s
 }
 
@@ -52,12 +52,17 @@ type Replica struct {
 	Marks     *marks.State
 	Clock     *Clock
 	History   History
+	Duty      ExpiryDuty
+	Events    HeldEvents
 
 	host   *host.Host
 	shared *Shared
 	p      int
-	state  stateCell
-	writeQueue
+
+	mu        sync.Mutex // guards the state, the queue and the gate
+	term      uint64     // guarded by mu; of the latest leadership
+	state     stateCell
+	queue     writeQueue
 	admission admission
 	blocked   blockedCalls
 
@@ -65,16 +70,13 @@ type Replica struct {
 	unprepared atomic.Bool                // a transaction runs here that may wait for other partitions
 
 	// applyMu serializes applying, speculating and restoring. An event loop never waits for it.
-	applyMu       sync.Mutex
-	machine       *fsm.Machine                // changes with applyMu held
-	replies       []fsm.Reply                 // guarded by applyMu; scratch space
-	changed       KeySet                      // guarded by applyMu; scratch space
-	lastRun       uint64                      // guarded by applyMu; number of the latest run
-	servedBlocked []*blockedCall              // guarded by applyMu; the blocking calls that the open run has served
-	speculated    atomic.Pointer[speculation] // nil if the keyspace has only committed changes
-	events        heldEvents
-	script        runningScript
-	runningSince  atomic.Int64 // ms; when the running transaction began, or 0
+	applyMu      sync.Mutex
+	machine      *fsm.Machine                // changes with applyMu held
+	replies      []fsm.Reply                 // guarded by applyMu; scratch space
+	changed      KeySet                      // guarded by applyMu; scratch space
+	speculated   atomic.Pointer[speculation] // nil if the keyspace has only committed changes
+	script       runningScript
+	runningSince atomic.Int64 // ms; when the running transaction began, or 0
 
 	// sizeBeforeClear is the size of the partition before an uncommitted transaction that deletes many keys, or 0.
 	sizeBeforeClear atomic.Int64
@@ -90,20 +92,22 @@ type Replica struct {
 
 	lastIndex    atomic.Uint64
 	evictedTo    atomic.Uint64 // lastIndex when an eviction last succeeded
-	duty         expiryDuty
-	lateSamples  []uint32 // guarded by mu
-	pendingRules *[]Rule  // see SyncRules
+	lateSamples  []uint32      // guarded by mu
+	pendingRules *[]Rule       // see SyncRules
 
 }
 
 // New returns the replica of partition p. UseMemory must be called before it is used.
 func New(h *host.Host, shared *Shared, p int, m *marks.State) *Replica {
 	r := &Replica{host: h, shared: shared, p: p, Marks: m, Clock: &Clock{host: h, p: p}}
-	r.machine = fsm.NewMachine(&shared.node, p, m, r.duty.shift)
+	r.machine = fsm.NewMachine(&shared.node, p, m, r.Duty.shift)
 	r.Observers, r.Clock.machine = r.machine.Observers(), r.machine
-	r.History.base, r.History.host, r.blocked.byID = h.Origin(), h, map[wire.BatchID]*blockedCall{}
+	r.History, r.Events = History{host: h, base: h.Origin()}, HeldEvents{shared: shared, p: p}
+	r.Duty = ExpiryDuty{keys: h.Keyspace, p: p, state: &r.state}
+	r.queue, r.script = writeQueue{mu: &r.mu, state: &r.state}, runningScript{mu: &r.mu, gate: &r.gate}
+	r.blocked = blockedCalls{host: h, clock: r.Clock, push: r.push, byID: map[wire.BatchID]*blockedCall{}}
 	r.admission = admission{host: h, p: p, readers: &shared.readers, clock: r.Clock}
-	shared.queues = append(shared.queues, &r.queuedBytes)
+	shared.queues = append(shared.queues, &r.queue.queuedBytes)
 	m.OnMark = func(db int, key []byte, mark store.Mark) {
 		if r.Leads() {
 			r.Observers.Notify(fsm.Change{Kind: fsm.Marked, DB: db, Key: key, Mark: mark})
@@ -124,7 +128,7 @@ func (r *Replica) Tick(now int64) {
 	r.checkTime(now)
 	r.Settle()
 	r.CheckExpiry()
-	r.trimExpiryDuty()
+	r.Duty.trim()
 	r.askOutcome(steady)
 	r.admitWaiting() // reads that a transaction interrupted just before a long pause
 	r.refuseWhileBusy()
@@ -152,7 +156,9 @@ func (r *Replica) ProposeMirrors(update []byte) {
 
 // writeQueue holds the requests that wait to be proposed or applied. See queue.go.
 type writeQueue struct {
-	mu             sync.Mutex
+	mu    *sync.Mutex // the replica's
+	state *stateCell  // the replica's
+
 	queued         []*Request  // guarded by mu; in order of arrival
 	inflight       []*proposal // guarded by mu; proposed, in the order of their runs
 	retired        [][]byte    // see retire
@@ -161,7 +167,6 @@ type writeQueue struct {
 	awaitsRound    bool        // guarded by mu; it is enlisted for the next round
 	inRound        bool        // guarded by mu; its round has begun
 	rooms          uint64      // guarded by mu; how often Room was called
-	term           uint64      // guarded by mu; of the latest leadership
 	lastProposalID uint64      // guarded by mu; of the last entry
 
 	queuedBatches, queuedBytes atomic.Int64 // of queued, readable without mu
@@ -179,7 +184,7 @@ func (r *Replica) diverge(why error) {
 func (r *Replica) setLeading(term uint64, leads bool) {
 	defer host.Signal(r.shared.ExpiryDue) // a former leader has events to publish, and may be about to exit
 	if leads {
-		r.duty.begin(r.Clock.Committed())
+		r.Duty.begin(r.Clock.Committed())
 		r.notifyLeadership(term, true)
 		r.becomeLeader(term)
 		r.Settle()
@@ -188,7 +193,7 @@ func (r *Replica) setLeading(term uint64, leads bool) {
 	}
 	completeAll(r.stepDown(), host.ErrNotLogged)
 	if r.prepared.Load() != nil && r.speculated.Load() != nil {
-		r.doubtEvents()
+		r.Events.doubt()
 	}
 	r.leaveUndecided()
 	r.notifyLeadership(0, false)
@@ -205,8 +210,8 @@ func (r *Replica) becomeLeader(term uint64) {
 	}
 	if rules := r.shared.rules.Load(); rules != nil {
 		if b := r.missingRules(*rules); b != nil { // ahead of the writes that depend on the rules
-			r.queued = append(r.queued, b)
-			r.count(1, b.Size())
+			r.queue.queued = append(r.queue.queued, b)
+			r.queue.count(1, b.Size())
 		}
 	}
 	r.state.fire(onElected)
@@ -220,11 +225,11 @@ func (r *Replica) stepDown() (left []*Request) {
 	if s := r.speculated.Load(); s != nil {
 		s.failed = true
 	}
-	for _, pr := range r.inflight {
+	for _, pr := range r.queue.inflight {
 		pr.plain = false // it may be lost, so no run of a later term may build on it
 	}
-	left = append(r.dequeue(len(r.queued)), r.waitingReads...)
-	r.waitingReads = nil
+	left = append(r.queue.dequeue(len(r.queue.queued)), r.queue.waitingReads...)
+	r.queue.waitingReads = nil
 	return left
 }
 

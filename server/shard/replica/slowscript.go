@@ -2,6 +2,8 @@ package replica
 
 import (
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -12,6 +14,9 @@ import (
 
 // runningScript describes the turn that reads may pass. Only the goroutine of the run changes it.
 type runningScript struct {
+	mu   *sync.Mutex    // the replica's
+	gate *atomic.Uint64 // the replica's
+
 	speculation *speculation // guarded by the replica's mu; nil unless reads may pass
 	declared    KeySet       // sorted; constant while speculation is set
 }
@@ -38,11 +43,11 @@ func (run *Run) openBypass(t *engine.Batch) {
 		declared.hashes = append(declared.hashes, HashKey(key))
 	}
 	slices.Sort(declared.hashes)
-	t.BeforeChange = r.checkDeclared
+	t.BeforeChange = r.script.checkDeclared
 
 	r.mu.Lock()
 	r.script.speculation = s
-	waiting := len(r.waitingReads)
+	waiting := len(r.queue.waitingReads)
 	r.mu.Unlock()
 	if waiting != run.readsLeft { // hundreds of turns must not check the same reads
 		run.readsLeft = r.admitWaiting()
@@ -50,26 +55,26 @@ func (run *Run) openBypass(t *engine.Batch) {
 }
 
 // checkDeclared closes the bypass unless a call changes only declared keys. It implements Batch.BeforeChange.
-func (r *Replica) checkDeclared(c *engine.Call) {
-	if r.script.speculation == nil {
+func (rs *runningScript) checkDeclared(c *engine.Call) {
+	if rs.speculation == nil {
 		return
 	}
 	var room [4][]byte
-	undeclared := func(key []byte) bool { return !r.script.declared.has(key) }
+	undeclared := func(key []byte) bool { return !rs.declared.has(key) }
 	if c == nil || !NamesItsKeys(c.Cmd) || slices.ContainsFunc(c.Cmd.KeysOf(c.Args, room[:0]), undeclared) {
-		r.closeBypass()
+		rs.closeBypass()
 	}
 }
 
 // closeBypass keeps readers out again, and invalidates the reads in progress.
-func (r *Replica) closeBypass() {
-	if r.script.speculation == nil {
+func (rs *runningScript) closeBypass() {
+	if rs.speculation == nil {
 		return
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.script.speculation = nil
-	r.gate.Add(2)
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	rs.speculation = nil
+	rs.gate.Add(2)
 }
 
 // bypassedSpeculation returns the speculation of the running script, if its run has left the keys unchanged and the

@@ -39,7 +39,7 @@ func (r *Replica) Restore(from io.Reader) error {
 	defer r.applyMu.Unlock()
 	r.Observers.Interrupt(errResynced)
 	r.reset()
-	err := r.machine.Restore(from, r.reportedKeyAges())
+	err := r.machine.Restore(from, r.admission.reportedKeyAges())
 	if r.machine.Prepared() != nil {
 		r.keepPrepared(nil)
 	}

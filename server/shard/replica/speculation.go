@@ -52,18 +52,19 @@ const (
 // mayFollow reports whether a batch may run on top of the entries in flight. It must be called with mu held.
 func (r *Replica) mayFollow(b *Request) bool {
 	if b.locksPartition() && !b.turn.Eager {
-		return r.state.get().hidden == 0 && len(r.inflight) == 0
+		return r.state.get().hidden == 0 && len(r.queue.inflight) == 0
 	}
 	s := r.speculated.Load()
-	if r.state.get().hidden != 0 && (s == nil || s.closed || s.failed || len(r.waitingReads) > 0) { // further runs could starve these reads
+	if r.state.get().hidden != 0 && (s == nil || s.closed || s.failed || len(r.queue.waitingReads) > 0) { // further runs could starve these reads
 		return false
 	}
-	return !slices.ContainsFunc(r.inflight, func(pr *proposal) bool {
+	return !slices.ContainsFunc(r.queue.inflight, func(pr *proposal) bool {
 		if pr.speculation != nil {
 			return pr.speculation != s
 		}
 		// The commit of a plain entry may already be waiting for applyMu, so no slow script may take it first.
-		return b.slow() || !r.mayApplyEarly(pr)
+		// The marks of mirrored keys need the entry's index, which is not known yet.
+		return b.slow() || r.Marks.Active() || !pr.mayApplyEarly(r.host.Table)
 	})
 }
 
@@ -89,7 +90,7 @@ func (r *Replica) setRunning(s *speculation, running bool) {
 func (r *Replica) addEntry(pr *proposal, endsRun bool) {
 	s := pr.speculation
 	s.entries++
-	r.events.endRun()
+	r.Events.endRun()
 	r.shared.Speculations.EndRun(r.p)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,7 +125,7 @@ func (r *Replica) endUnchanged(s *speculation, done []*Request, err error) ([]*R
 	r.mu.Unlock()
 	if inFlight == 0 {
 		r.rememberCommitted(s)
-		r.releaseEvents(allRuns)
+		r.Events.release(allRuns)
 		r.dropSpeculation(s)
 		r.openGate(speculating) // under applyMu, so that it cannot race with reset
 	}
@@ -142,15 +143,15 @@ func (s *speculation) sawOnlyCommitted(b *Request) bool {
 }
 
 // awaits reports whether an entry is that of the oldest run in flight. It must be called with mu held.
-func (r *Replica) awaits(s *speculation, e *wire.Entry) bool {
-	return len(s.runs) > 0 && e.Proposer == r.host.Origin() && e.ProposalID == s.runs[0].proposalID
+func (s *speculation) awaits(e *wire.Entry, origin uint64) bool {
+	return len(s.runs) > 0 && e.Proposer == origin && e.ProposalID == s.runs[0].proposalID
 }
 
 // isLastRun reports whether an entry is that of the only run in flight.
 func (r *Replica) isLastRun(s *speculation, e *wire.Entry) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(s.runs) == 1 && r.awaits(s, e)
+	return len(s.runs) == 1 && s.awaits(e, r.host.Origin())
 }
 
 // commitRun commits an entry on which a later run builds, without applyMu. It returns false for any other entry.
@@ -161,7 +162,7 @@ func (r *Replica) commitRun(e *wire.Entry) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.ended || !r.awaits(s, e) {
+	if s.ended || !s.awaits(e, r.host.Origin()) {
 		return false
 	}
 	if len(s.runs) == 1 && !s.open {
@@ -192,7 +193,7 @@ func (r *Replica) endSpeculation(s *speculation) {
 
 // dropSpeculation releases a speculation that has committed or whose data is replaced. The caller must hold applyMu.
 func (r *Replica) dropSpeculation(s *speculation) {
-	r.releaseEvents(0)
+	r.Events.release(0)
 	if s == nil {
 		return
 	}
@@ -222,13 +223,13 @@ func (r *Replica) rollBack(s *speculation, why error) {
 // rollBackTo removes the uncommitted changes of s from the keyspace. It must be called with applyMu held.
 func (r *Replica) rollBackTo(s *speculation) error {
 	r.endSpeculation(s)
-	r.releaseEvents(len(s.committed))
+	r.Events.release(len(s.committed))
 	defer r.sizeBeforeClear.Store(0)
 	if err := s.changes.RollBack(len(s.committed)); err != nil {
 		return err
 	}
 	r.speculated.Store(nil)
-	r.retryUncommittedWaits(s)
+	r.blocked.retryUncommittedWaits(s)
 	if !r.ReadOnly() && !slices.ContainsFunc(s.runs, func(pr *proposal) bool { return pr.mustRollBack }) { // otherwise it is routine
 		r.host.Logger.Info("this node applied writes that were never committed; rolling them back", "partition", r.p)
 	}

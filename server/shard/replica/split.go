@@ -17,7 +17,7 @@ func (r *Replica) ReleaseBlocked() { r.blocked.redirectAll() }
 // replicas must be dropped.
 func ChangeLayout(all []*Replica, change func()) (err error) {
 	parent := all[0]
-	for !parent.idle() { // an eviction may still be ending
+	for !parent.queue.idle() { // an eviction may still be ending
 		time.Sleep(time.Millisecond)
 	}
 	machines := make([]*fsm.Machine, len(all))
@@ -42,10 +42,10 @@ func ChangeLayout(all []*Replica, change func()) (err error) {
 	return err
 }
 
-func (r *Replica) idle() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return !r.working && len(r.inflight) == 0
+func (q *writeQueue) idle() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return !q.working && len(q.inflight) == 0
 }
 
 // inherit takes the parent's log position and time. r may be the parent.
@@ -54,12 +54,12 @@ func (r *Replica) inherit(parent *Replica) {
 	r.settledAtSplit.Store(parent.machine.Settled())
 	r.lastIndex.Store(parent.lastIndex.Load())
 
-	parent.duty.mu.Lock()
-	from, to := parent.duty.from, parent.duty.to
-	parent.duty.mu.Unlock()
-	r.duty.mu.Lock()
-	r.duty.from, r.duty.to = from, to
-	r.duty.mu.Unlock()
+	parent.Duty.mu.Lock()
+	from, to := parent.Duty.from, parent.Duty.to
+	parent.Duty.mu.Unlock()
+	r.Duty.mu.Lock()
+	r.Duty.from, r.Duty.to = from, to
+	r.Duty.mu.Unlock()
 
 	if r != parent {
 		r.Clock.inherit(parent.Clock)

@@ -16,12 +16,12 @@ import (
 
 // checkStalledReads returns the reads that wait for a commit, unless a majority confirms the leader.
 func (r *Replica) checkStalledReads(now int64) {
-	if !r.hasReadDueBy(now + (r.host.Timeout() - host.TickInterval).Milliseconds()) {
+	if !r.queue.hasReadDueBy(now + (r.host.Timeout() - host.TickInterval).Milliseconds()) {
 		return
 	}
 	r.host.Barrier(r.p, func(err error) {
 		if errors.Is(err, host.ErrNotLogged) {
-			completeAll(append(r.takeHeldReads(), r.drain((*Request).mayOnlyRead)...), host.ErrNotLogged)
+			completeAll(append(r.queue.takeHeldReads(), r.queue.drain((*Request).mayOnlyRead)...), host.ErrNotLogged)
 		}
 	})
 }
@@ -32,13 +32,13 @@ func (b *Request) mayOnlyRead() bool {
 }
 
 // hasReadDueBy reports whether a read waits whose deadline is no later than the given time.
-func (r *Replica) hasReadDueBy(at int64) bool {
+func (q *writeQueue) hasReadDueBy(at int64) bool {
 	due := func(b *Request) bool { return b.Deadline <= at }
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.inflight) > 0 && (slices.ContainsFunc(r.waitingReads, due) ||
-		slices.ContainsFunc(r.queued, func(b *Request) bool { return due(b) && b.mayOnlyRead() }) ||
-		slices.ContainsFunc(r.inflight, func(pr *proposal) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.inflight) > 0 && (slices.ContainsFunc(q.waitingReads, due) ||
+		slices.ContainsFunc(q.queued, func(b *Request) bool { return due(b) && b.mayOnlyRead() }) ||
+		slices.ContainsFunc(q.inflight, func(pr *proposal) bool {
 			return !pr.applying && (slices.ContainsFunc(pr.unchanged, due) ||
 				slices.ContainsFunc(pr.requests, func(b *Request) bool { return b.commitsTime && due(b) }))
 		}))
@@ -46,11 +46,11 @@ func (r *Replica) hasReadDueBy(at int64) bool {
 
 // takeHeldReads detaches the reads that wait at the gate or for an entry in flight. A batch of commitTime
 // also stays in its proposal, and ignores its second completion.
-func (r *Replica) takeHeldReads() (list []*Request) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	list, r.waitingReads = r.waitingReads, nil
-	for _, pr := range r.inflight {
+func (q *writeQueue) takeHeldReads() (list []*Request) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	list, q.waitingReads = q.waitingReads, nil
+	for _, pr := range q.inflight {
 		if pr.applying {
 			continue
 		}
@@ -90,11 +90,11 @@ func (r *Replica) refuseWhileBusy() {
 func (r *Replica) takeWaiting(threshold int64) []*Request {
 	r.mu.Lock()
 	s, now := r.speculated.Load(), clock.Steady()
-	readers := extractRequests(&r.waitingReads, func(b *Request) bool {
+	readers := extractRequests(&r.queue.waitingReads, func(b *Request) bool {
 		return b.awaitsTx || !s.spares(b.keys) || s.running && now-s.resumed >= threshold
 	})
 	r.mu.Unlock()
-	return append(readers, r.drain(func(b *Request) bool { return b.Seq != 0 || b.turn != nil || b.needsPlainEntry() })...)
+	return append(readers, r.queue.drain(func(b *Request) bool { return b.Seq != 0 || b.turn != nil || b.needsPlainEntry() })...)
 }
 
 // RefusedBusy reports whether refuseWhileBusy has answered a batch of one command.

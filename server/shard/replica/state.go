@@ -126,6 +126,8 @@ func (c *stateCell) set(s state) {
 	c.bits.Store(uint32(s.role) | uint32(s.phase)<<8 | uint32(s.log)<<16 | uint32(s.hidden)<<24)
 }
 
+func (c *stateCell) leads() bool { return c.get().role == leading }
+
 func (c *stateCell) fire(e event) { c.set(c.get().after(e)) }
 
 func (c *stateCell) setHidden(why gateReason) {
@@ -144,7 +146,7 @@ func (r *Replica) transition(e event) (was state) {
 }
 
 // Leads reports whether this replica is the partition's leader.
-func (r *Replica) Leads() bool { return r.state.get().role == leading }
+func (r *Replica) Leads() bool { return r.state.leads() }
 
 // ReadOnly reports whether failed disks keep the partition from committing.
 func (r *Replica) ReadOnly() bool { return r.state.get().log == logReadOnly }
