@@ -176,7 +176,7 @@ func (r *Replica) reset() {
 	r.generation.Or(1)
 	r.dropSpeculation(r.speculated.Load())
 	r.machine.Reset()
-	r.Duty.clear()
+	r.Duty.set(0, 0)
 	r.Clock.forgetTime()
 	r.lastIndex.Store(0)
 	if x := r.prepared.Swap(nil); x != nil {

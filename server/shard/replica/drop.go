@@ -57,10 +57,5 @@ func (r *Replica) evictNamed(ctx context.Context, victims []store.EntryName) err
 		return body
 	}
 	r.push(b, false)
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return await(ctx, done)
 }

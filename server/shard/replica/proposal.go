@@ -113,11 +113,22 @@ func (r *Replica) proposalOf(e *wire.Entry) *proposal {
 func (q *writeQueue) applied(pr *proposal) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if i := slices.Index(q.inflight, pr); i >= 0 {
-		q.inflight = slices.Delete(q.inflight, i, i+1)
-		q.state.fire(pr.ends)
-		q.retire(pr)
+	q.land(pr)
+}
+
+// land removes a proposal from inflight, and reports whether it was there. It must be called with mu held.
+func (q *writeQueue) land(pr *proposal) bool {
+	i := slices.Index(q.inflight, pr)
+	if i < 0 {
+		return false
 	}
+	q.inflight = slices.Delete(q.inflight, i, i+1)
+	if q.state.fire(pr.ends); q.working { // the goroutine that works on the queue reads entries without mu
+		q.retired = append(q.retired, pr.entry) // until its next step
+	} else {
+		bufpool.Release(pr.entry)
+	}
+	return true
 }
 
 // fail ends a proposal that was not applied.
@@ -154,13 +165,9 @@ func (q *writeQueue) untrack(pr *proposal) (was bool) {
 
 // remove is untrack with mu held.
 func (q *writeQueue) remove(pr *proposal) (was bool) {
-	i := slices.Index(q.inflight, pr)
-	if i < 0 || pr.applying {
+	if pr.applying || !q.land(pr) {
 		return false
 	}
-	q.inflight = slices.Delete(q.inflight, i, i+1)
-	q.state.fire(pr.ends)
-	q.retire(pr)
 	if pr.speculation != nil {
 		pr.speculation.failed = true
 	}
@@ -215,23 +222,4 @@ func (r *Replica) headAt(kind uint8, id uint64, now int64) wire.Entry {
 		Now:   now, Seed: r.host.NewSeed(),
 		Limits: wire.Limits{MaxString: uint64(s.MaxString), SparseHLL: uint64(s.SparseHLL)},
 	}
-}
-
-// retire releases the entry of a proposal that has left inflight. The goroutine that works on the queue reads entries
-// without mu, so the release waits for its next step. It must be called with mu held.
-func (q *writeQueue) retire(pr *proposal) {
-	if q.working {
-		q.retired = append(q.retired, pr.entry)
-	} else {
-		bufpool.Release(pr.entry)
-	}
-}
-
-// releaseAll releases the buffers of a list, and empties it.
-func releaseAll(list *[][]byte) {
-	for _, b := range *list {
-		bufpool.Release(b)
-	}
-	clear(*list)
-	*list = (*list)[:0]
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cachedserver/cached/cluster/clock"
+	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -104,7 +105,11 @@ func (r *Replica) takesEntry() bool {
 func (r *Replica) take() *proposal {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	releaseAll(&r.queue.retired)
+	for _, entry := range r.queue.retired {
+		bufpool.Release(entry)
+	}
+	clear(r.queue.retired)
+	r.queue.retired = r.queue.retired[:0]
 	waits := len(r.queue.queued) > 0 && r.Clock.waitsForClock() // first, because next depends on the clock's verdict
 	switch s := r.next(); {
 	case (s == stepPropose || s == stepSpeculate) && waits:
@@ -400,6 +405,11 @@ func (r *Replica) Queued() int { return int(r.queue.queuedBatches.Load()) }
 func (r *Replica) Drain(ctx context.Context) error {
 	done := make(chan error, 1)
 	r.push(&Request{Batch: wire.Batch{Flags: wire.FlagWrites}, Deadline: r.host.Deadline(), Done: func(err error) { done <- err }}, false)
+	return await(ctx, done)
+}
+
+// await returns the result of a request, or the error of ctx.
+func await(ctx context.Context, done <-chan error) error {
 	select {
 	case err := <-done:
 		return err

@@ -161,7 +161,7 @@ type writeQueue struct {
 
 	queued         []*Request  // guarded by mu; in order of arrival
 	inflight       []*proposal // guarded by mu; proposed, in the order of their runs
-	retired        [][]byte    // see retire
+	retired        [][]byte    // see land
 	waitingReads   []*Request  // guarded by mu; they wait for the gate
 	working        bool        // guarded by mu; a goroutine is in work
 	awaitsRound    bool        // guarded by mu; it is enlisted for the next round

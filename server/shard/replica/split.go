@@ -53,15 +53,8 @@ func (r *Replica) inherit(parent *Replica) {
 	r.generation.Add(2)
 	r.settledAtSplit.Store(parent.machine.Settled())
 	r.lastIndex.Store(parent.lastIndex.Load())
-
-	parent.Duty.mu.Lock()
-	from, to := parent.Duty.from, parent.Duty.to
-	parent.Duty.mu.Unlock()
-	r.Duty.mu.Lock()
-	r.Duty.from, r.Duty.to = from, to
-	r.Duty.mu.Unlock()
-
 	if r != parent {
+		r.Duty.inherit(&parent.Duty)
 		r.Clock.inherit(parent.Clock)
 	}
 }
@@ -75,4 +68,11 @@ func (clk *Clock) inherit(parent *Clock) {
 	clk.held.Store(parent.held.Load())
 	clk.inStep.Store(parent.inStep.Load())
 	clk.setback = parent.setback
+}
+
+func (d *ExpiryDuty) inherit(parent *ExpiryDuty) {
+	parent.mu.Lock()
+	from, to := parent.from, parent.to
+	parent.mu.Unlock()
+	d.set(from, to)
 }
