@@ -278,13 +278,16 @@ func (r *Replica) applyEarly(s *speculation) {
 		for _, unused := range replies {
 			bufpool.Release(unused.Answer)
 		}
+		clear(replies)
+		r.replies = replies[:0]
 		s.hide(*pr.early)
 		r.addEntry(pr, false)
 	}
 }
 
 // claimPlain assigns the oldest entry that the keyspace lacks to s and returns it, or nil if there is none.
-func (r *Replica) claimPlain(s *speculation) (_ *proposal, replies []fsm.Reply) {
+func (r *Replica) claimPlain(s *speculation) (*proposal, []fsm.Reply) {
+	replies := r.replies
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, pr := range r.queue.inflight {
