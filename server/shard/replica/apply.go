@@ -118,7 +118,6 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 		r.apply(e, pr)
 	case e.Kind == wire.KindPrepare: // a prepared run stays uncommitted until its finish entry
 		ahead.changes.Adopt(e)
-		defer r.shared.Speculations.CommitRun(r.p) // all readers of its keys then wait for the outcome
 	default:
 		ahead.changes.Adopt(e) // the marks come before the gate opens
 		r.Events.release(allRuns)
@@ -126,7 +125,9 @@ func (r *Replica) commit(e *wire.Entry) (pr *proposal, err error) {
 		defer r.openGate(speculating)
 	}
 	if e.Kind == wire.KindPrepare {
-		r.keepPrepared(pr)
+		if r.keepPrepared(pr); ahead != nil {
+			r.shared.Speculations.CommitRun(r.p) // all readers of its keys now wait for the outcome
+		}
 	}
 	r.machine.Advance(e)
 	return pr, nil
