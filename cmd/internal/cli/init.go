@@ -47,6 +47,9 @@ in their URL. Renew the certificates before you put an added host in such a URL.
 			if o.Dir = args[0]; o.Dir == "" || len(o.Hosts) == 0 && !o.Renew && !o.Update {
 				return usageError("specify a directory, and --hosts, --update or --renew")
 			}
+			if o.NewKeys && !o.Renew {
+				return usageError("--new-keys requires --renew")
+			}
 			choice, err := evict.parse()
 			if err != nil {
 				return err
@@ -82,6 +85,7 @@ in their URL. Renew the certificates before you put an added host in such a URL.
 	f.StringVar(&o.CAKey, "ca-key", "", "`file` with the CA's unencrypted private key")
 	f.IntVar(&o.Days, "days", provision.DefaultDays, "`number` of days for which node certificates are valid")
 	f.BoolVar(&o.Renew, "renew", false, "renew the certificates of all nodes, or of those in --hosts")
+	f.BoolVar(&o.NewKeys, "new-keys", false, "with --renew, also replace the private keys, and discard the old ones")
 	f.BoolVar(&o.Update, "update", false, "copy the running cluster's settings and users to the directories of all nodes, or of those in --hosts")
 	f.BoolVar(&offline, "offline", false, "give added hosts the settings of the files in DIR, without contacting the cluster")
 	cmd.MarkFlagsMutuallyExclusive("update", "renew")

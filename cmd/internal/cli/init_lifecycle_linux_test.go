@@ -134,9 +134,11 @@ func (c *lifeCycle) rotatePassword() {
 }
 
 func (c *lifeCycle) renewCertificates() {
-	c.run("init prod --renew")
+	c.run("init prod --renew --new-keys")
 	for _, host := range c.hosts {
-		c.check(os.WriteFile(host+"/node.crt", []byte(c.read("prod/nodes/"+host+"/node.crt")), 0o600))
+		for _, file := range []string{host + "/node.crt", host + "/node.key"} {
+			c.check(os.WriteFile(file, []byte(c.read("prod/nodes/"+file)), 0o600))
+		}
 	}
 	for _, host := range c.hosts {
 		c.awaitCertificate(host)

@@ -33,9 +33,13 @@ func writeInitResult(w io.Writer, o provision.Options, r provision.Result) {
 		return
 	}
 	if o.Renew {
-		fmt.Fprintln(w, "Copy each certificate into the node's directory on its host. Running nodes load it within 5 s.")
+		fmt.Fprintln(w, "Copy these files into the node's directory on each host. Running nodes load them within 5 s.")
 		for _, host := range r.Written {
-			fmt.Fprintf(w, "  %s\n", filepath.Join(provision.NodeDir(o.Dir, host), provision.NodeCertFile))
+			dir := provision.NodeDir(o.Dir, host)
+			fmt.Fprintf(w, "  %s\n", filepath.Join(dir, provision.NodeCertFile))
+			if o.NewKeys {
+				fmt.Fprintf(w, "  %s\n", filepath.Join(dir, provision.NodeKeyFile))
+			}
 		}
 	} else {
 		writeStartSteps(w, o.Dir, r)

@@ -27,10 +27,10 @@ const (
 	CACertFile     = "ca.crt"
 	ConfigFile     = "cached.conf"
 	NodeCertFile   = "node.crt"
+	NodeKeyFile    = "node.key"
 	PrometheusFile = "prometheus.yml"
 
 	caKeyFile    = "ca.key"
-	nodeKeyFile  = "node.key"
 	secretFile   = "cluster-secret"
 	manifestFile = "cluster.json"
 	nodesDir     = "nodes"
@@ -58,6 +58,7 @@ type Options struct {
 	SentinelPort  *int   // nil selects the default port
 	PlainPort     int    // client port without TLS, or 0 for none
 	Renew         bool
+	NewKeys       bool     // Renew also replaces the private keys
 	Colocate      []string // rules of the colocate setting
 	Update        bool     // requires ReadCluster
 
@@ -233,7 +234,7 @@ func (r *run) addNodes() error {
 			return err
 		}
 		dir := NodeDir(r.Dir, host)
-		r.add(filepath.Join(dir, nodeKeyFile), keyPEM, private)
+		r.add(filepath.Join(dir, NodeKeyFile), keyPEM, private)
 		r.add(filepath.Join(dir, NodeCertFile), cert, public)
 		r.add(filepath.Join(dir, CACertFile), encodeCerts(r.ca.chain), public)
 		r.add(r.configPath(host), []byte(text), private) // last, because it marks the directory as complete
@@ -242,7 +243,8 @@ func (r *run) addNodes() error {
 	return nil
 }
 
-// renewNodes certifies the existing keys again. Only one file changes, so a running node never loads a mismatched pair.
+// renewNodes issues new certificates. It keeps the keys unless NewKeys is set, so that a script which copies only the
+// certificate cannot leave a host with a mismatched pair.
 func (r *run) renewNodes() error {
 	hosts := r.selectedHosts()
 	if len(hosts) == 0 {
@@ -254,7 +256,17 @@ func (r *run) renewNodes() error {
 		if err != nil {
 			return fmt.Errorf("cannot renew the certificate of %s: %w", host, err)
 		}
-		cert, err := r.issue(host, old[0].PublicKey, union(namesIn(old[0]), r.existing, r.manifest.Names))
+		publicKey := old[0].PublicKey
+		if r.NewKeys {
+			key, keyPEM, err := newKey()
+			if err != nil {
+				return err
+			}
+			publicKey = key.Public()
+			r.replace(filepath.Join(NodeDir(r.Dir, host), NodeKeyFile), keyPEM, private)
+		}
+
+		cert, err := r.issue(host, publicKey, union(namesIn(old[0]), r.existing, r.manifest.Names))
 		if err != nil {
 			return err
 		}

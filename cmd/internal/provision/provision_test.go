@@ -127,12 +127,32 @@ func TestAddingAndRenewingKeepExistingFiles(t *testing.T) {
 		t.Error("the added host can bootstrap a cluster")
 	}
 	for _, dir := range []string{"out/nodes/a/", "out/nodes/b/"} {
-		pair, err := tls.LoadX509KeyPair(dir+NodeCertFile, dir+nodeKeyFile)
+		pair, err := tls.LoadX509KeyPair(dir+NodeCertFile, dir+NodeKeyFile)
 		check(t, err)
 		for _, name := range []string{"a", "b", "balancer"} {
 			check(t, pair.Leaf.VerifyHostname(name))
 		}
 	}
+}
+
+func TestRenewalWithNewKeysKeepsNoOldKey(t *testing.T) {
+	t.Chdir(t.TempDir())
+	before, err := runIn(t, Options{Hosts: []string{"a", "b"}})
+	check(t, err)
+	after, err := runIn(t, Options{Hosts: []string{"a"}, Renew: true, NewKeys: true})
+	check(t, err)
+
+	const replaced, kept = "out/nodes/a/" + NodeKeyFile, "out/nodes/b/" + NodeKeyFile
+	for path, text := range after {
+		if text == before[replaced] {
+			t.Errorf("%s has the old key", path)
+		}
+	}
+	if after[kept] != before[kept] {
+		t.Error("the key of a host that was not selected has changed")
+	}
+	_, err = tls.LoadX509KeyPair("out/nodes/a/"+NodeCertFile, replaced)
+	check(t, err)
 }
 
 // writeCA writes the chain and key of a CA for *.example to one file. With a nil parent it is a root.
@@ -173,7 +193,7 @@ func TestOwnIntermediateCA(t *testing.T) {
 	files, err := runIn(t, Options{Renew: true, CAKey: "own"})
 	check(t, err)
 	for path, text := range files {
-		if strings.HasPrefix(path, "out/") && filepath.Base(path) != nodeKeyFile && strings.Contains(text, "PRIVATE KEY") {
+		if strings.HasPrefix(path, "out/") && filepath.Base(path) != NodeKeyFile && strings.Contains(text, "PRIVATE KEY") {
 			t.Errorf("%s contains a private key", path)
 		}
 	}
