@@ -83,7 +83,7 @@ func (r *report) weakestResults() string {
 		return fmt.Sprintf("%s (%s)", times(w.Ratio), strings.TrimSuffix(w.What, shapeSeparator+shape))
 	}
 	return fmt.Sprintf("When Redis also waits for a replica, the lowest relative throughput of any [application pattern](%s#application-patterns)\n"+
-		"is %s on three nodes and %s on six nodes. With [colocated prefixes](docs/operate/colocation.md), the lowest on\n"+
+		"is %s on three nodes and %s on six nodes after a split. With [colocated prefixes](docs/operate/colocation.md), the lowest on\n"+
 		"six nodes is %s.\n",
 		manualPage, weakest(onePartition.name), weakest(sixNodes.name), weakest(colocatedName))
 }
