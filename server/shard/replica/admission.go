@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/budget"
@@ -123,9 +122,7 @@ func (a *admission) quotaNeeds(b *Request) (needs []engine.QuotaNeed) {
 	case b.turn != nil:
 		return b.turn.Batch.Quotas
 	}
-	var args [][]byte
-	for d := (pack.Reader{Rest: b.Body}); d.More(); {
-		args = wire.ReadArgs(&d, args)
+	for args := range b.Commands() {
 		switch cmd, err := a.host.Table.Resolve(args); {
 		case err != nil:
 		case b.IsAtomic():

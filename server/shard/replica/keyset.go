@@ -63,18 +63,22 @@ func (s *KeySet) Add(cmd *command.Command, args [][]byte) {
 	}
 }
 
+// addUnresolved is Add for a call whose command is not resolved yet. An invalid call counts as using every key.
+func (s *KeySet) addUnresolved(table *command.Table, args [][]byte) {
+	if cmd, err := table.Resolve(args); err == nil {
+		s.Add(cmd, args)
+	} else {
+		s.all = true
+	}
+}
+
 // addEffects adds the keys that effects may change.
 func (s *KeySet) addEffects(table *command.Table, effects []byte) {
 	r := engine.ReadEffects(effects)
 	for !s.all && r.Next() {
 		for _, args := range r.Entry.Commands {
-			if engine.IsChangeList(args) {
-				continue
-			}
-			if cmd, err := table.Resolve(args); err == nil {
-				s.Add(cmd, args)
-			} else {
-				s.all = true
+			if !engine.IsChangeList(args) {
+				s.addUnresolved(table, args)
 			}
 		}
 	}
@@ -131,13 +135,9 @@ func (b *Request) ReadKeys(table *command.Table) KeySet {
 	if b.keys.all || len(b.keys.hashes) > 0 {
 		return b.keys
 	}
-	var args [][]byte
-	for d := (pack.Reader{Rest: b.Body}); d.More() && !b.keys.all; {
-		args = wire.ReadArgs(&d, args)
-		if cmd, err := table.Resolve(args); err == nil {
-			b.keys.Add(cmd, args)
-		} else {
-			b.keys.all = true
+	for args := range b.Commands() {
+		if b.keys.addUnresolved(table, args); b.keys.all {
+			break
 		}
 	}
 	return b.keys

@@ -6,7 +6,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/internal/bufpool"
-	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -321,10 +320,8 @@ func (r *Replica) mustSpeculate(b *Request) bool {
 
 // eachChanged visits the keys that a request may change. It returns false if visit does, or if any key may change.
 func (b *Request) eachChanged(table *command.Table, visit func(key []byte) bool) bool {
-	d := pack.Reader{Rest: b.Body}
-	var args, keys [][]byte
-	for d.More() {
-		args = wire.ReadArgs(&d, args)
+	var keys [][]byte
+	for args := range b.Commands() {
 		cmd, err := table.Resolve(args)
 		if err != nil || cmd.Is(command.Read) {
 			continue

@@ -5,9 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/replica"
-	"github.com/cachedserver/cached/server/shard/wire"
 )
 
 // Equal reads that wait for reply turns run once, when the first turn starts, and share the answer. That is
@@ -41,9 +39,7 @@ func (f *inflight) readKey() readKey {
 	if len(f.batches) > 1 || hasWrites(b) || wantsCheck(b) || len(b.Body) > maxSharedRead {
 		return readKey{}
 	}
-	var args [][]byte
-	for d := (pack.Reader{Rest: b.Body}); d.More(); {
-		args = wire.ReadArgs(&d, args)
+	for args := range b.Commands() {
 		if cmd, err := f.router.host.Table.Resolve(args); err != nil || slices.Contains(cmd.Tips, "nondeterministic_output") {
 			return readKey{}
 		}

@@ -26,11 +26,10 @@ func (rt *Router) excuseReads(b *batch, err protocol.Error) {
 		return
 	}
 	var answer []byte
-	var args [][]byte
 	replies := pack.Reader{Rest: b.Answer}
-	for calls := (pack.Reader{Rest: b.Body}); calls.More(); {
+	for args := range b.Commands() {
 		reply := replies.Bytes()
-		if args = wire.ReadArgs(&calls, args); bytes.HasPrefix(reply, host.UnknownOutcomePrefix) && rt.isRead(args) {
+		if bytes.HasPrefix(reply, host.UnknownOutcomePrefix) && rt.isRead(args) {
 			reply = wire.ErrorReply(err)
 		}
 		answer = pack.AppendBytes(answer, reply)

@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 
 	"github.com/cachedserver/cached/internal/bufpool"
 	"github.com/cachedserver/cached/protocol/pack"
@@ -117,6 +118,18 @@ func ReadArgs(d *pack.Reader, scratch [][]byte) [][]byte {
 		scratch = append(scratch, d.Bytes())
 	}
 	return scratch
+}
+
+// Commands yields the arguments of each command. It reuses the outer slice.
+func (b *Batch) Commands() iter.Seq[[][]byte] {
+	return func(yield func([][]byte) bool) {
+		var args [][]byte
+		for d := (pack.Reader{Rest: b.Body}); d.More(); {
+			if args = ReadArgs(&d, args); !yield(args) {
+				return
+			}
+		}
+	}
 }
 
 // readInt reads a varint and keeps its low 31 bits, so that the result is never negative.
