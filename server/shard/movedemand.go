@@ -2,10 +2,10 @@ package shard
 
 import (
 	"context"
-	"errors"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/layout"
+	"github.com/cachedserver/cached/server/store"
 )
 
 var _ cluster.DemandMeter = (*Log)(nil)
@@ -13,7 +13,7 @@ var _ cluster.DemandMeter = (*Log)(nil)
 // MeasureDemand implements cluster.DemandMeter.
 func (l *Log) MeasureDemand(ctx context.Context, p int, to *layout.Rules) (map[string]*cluster.GroupDemand, error) {
 	if !l.replicas[p].Leads() {
-		return nil, errors.New("its leader has changed")
+		return nil, errLeaderChanged
 	}
 	ks, now := l.Keyspace, l.Layout().Durable()
 	next := layout.New(now.MaxCount()).With(to)
@@ -33,19 +33,15 @@ func (l *Log) MeasureDemand(ctx context.Context, p int, to *layout.Rules) (map[s
 	if now.CanSplit() {
 		moves = to.Match
 	}
-	db := ks.View()
-	db.RestrictTo(p)
-	for batch := range db.Entries(moves) {
-		if err := ctx.Err(); err != nil {
-			return nil, err
+	err := l.measure(ctx, p, moves, func(name store.EntryName, _ cluster.KeySize) {
+		g := groups[ks.QuotaPrefix(p, name.DB, name.Key)]
+		if g == nil || name.Mark {
+			g = rest
 		}
-		for _, name := range batch {
-			g := groups[ks.QuotaPrefix(p, name.DB, name.Key)]
-			if g == nil || name.Mark {
-				g = rest
-			}
-			g.Sent[next.Of(name.Key)] += name.Bytes
-		}
+		g.Sent[next.Of(name.Key)] += name.Bytes
+	})
+	if err != nil {
+		return nil, err
 	}
 	return groups, nil
 }

@@ -135,10 +135,7 @@ func (m *Machine) runBatch(e *wire.Entry, b *wire.Batch, client uint64, answer [
 	for d.More() {
 		m.args = wire.ReadArgs(&d, m.args)
 		if m.prefetch.left == 0 {
-			if held > 0 {
-				c.DB.Unlock()
-				held = 0
-			}
+			m.unlockHeld(&held)
 			m.fetchKeys()
 		}
 		m.prefetch.left--
@@ -161,14 +158,19 @@ func (m *Machine) runBatch(e *wire.Entry, b *wire.Batch, client uint64, answer [
 			continue
 		}
 		if held++; held == MaxLockedCommands || c.DB.CompressionPending() {
-			c.DB.Unlock()
-			held = 0
+			m.unlockHeld(&held)
 		}
 	}
-	if held > 0 {
-		c.DB.Unlock()
-	}
+	m.unlockHeld(&held)
 	return answer
+}
+
+// unlockHeld unlocks the stripes if held, the number of commands since they were locked, is not 0. It resets held.
+func (m *Machine) unlockHeld(held *int) {
+	if *held > 0 {
+		m.call.DB.Unlock()
+		*held = 0
+	}
 }
 
 // setClient makes the call run for the client of a batch.
@@ -244,10 +246,7 @@ func (m *Machine) replayEffects(e *wire.Entry, d *pack.Reader) {
 		c.DB.Select(int(effect.DB))
 		c.DB.SetVersion(effect.Version)
 		if effect.Now == 0 { // chosen by the leader's policy
-			if held > 0 {
-				c.DB.Unlock()
-				held = 0
-			}
+			m.unlockHeld(&held)
 			m.replayEviction(e, effect)
 			continue
 		}
@@ -265,16 +264,14 @@ func (m *Machine) replayEffects(e *wire.Entry, d *pack.Reader) {
 			m.out.Truncate(0)
 		}
 		if held++; held == MaxLockedCommands || c.DB.CompressionPending() {
-			c.DB.Unlock()
-			held = 0
+			m.unlockHeld(&held)
 		}
 	}
 	if effects.Err != nil {
 		panic(fmt.Errorf("internal error: partition %d: %w", m.p, effects.Err))
 	}
-	if m.out.Shrink(wire.MaxEntry); held > 0 {
-		c.DB.Unlock()
-	}
+	m.out.Shrink(wire.MaxEntry)
+	m.unlockHeld(&held)
 }
 
 // releaseEntry drops the scratch slices that point into the last entry, which would keep all of it in memory.

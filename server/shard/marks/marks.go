@@ -271,8 +271,7 @@ func (m *Mirror) append(b []byte) []byte {
 }
 
 func (c *Cursor) append(b []byte) []byte {
-	b = binary.AppendUvarint(b, c.Order)
-	b = binary.AppendUvarint(b, uint64(c.Time))
+	b = pack.AppendUvarints(b, c.Order, uint64(c.Time))
 	return binary.LittleEndian.AppendUint64(b, c.Peer)
 }
 
@@ -292,10 +291,7 @@ func (st *State) Append(b []byte) []byte {
 	if list == nil && st.changes.Load() == 0 && limit == 0 && !st.holds.Load() {
 		return b
 	}
-	b = binary.AppendUvarint(b, st.changes.Load())
-	b = binary.AppendUvarint(b, st.lost.Load())
-	b = binary.AppendUvarint(b, st.emptied.Load())
-	b = binary.AppendUvarint(b, uint64(st.deletes.minute))
+	b = pack.AppendUvarints(b, st.changes.Load(), st.lost.Load(), st.emptied.Load(), uint64(st.deletes.minute))
 	for _, n := range st.deletes.byAge {
 		b = binary.AppendUvarint(b, uint64(n))
 	}

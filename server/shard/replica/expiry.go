@@ -7,7 +7,6 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
-	"github.com/cachedserver/cached/server/store"
 )
 
 // commitTime logs an empty batch, and then runs the read b at the committed time.
@@ -33,17 +32,6 @@ func (r *Replica) commitTime(b *Request) {
 			}
 		},
 	}, false)
-}
-
-// beginExpiryWatch watches a view that the run uses, until endExpiryWatch.
-func (run *Run) beginExpiryWatch(db *store.DB) {
-	if db.BeginExpiryWatch(run.replica.Clock.Committed()); run.s.readOnly {
-		db.LimitExpiryWatch(run.replica.pendingRenewals().has)
-	}
-}
-
-func (run *Run) endExpiryWatch(db *store.DB) {
-	run.draft.SawExpiry = db.EndExpiryWatch() || run.draft.SawExpiry
 }
 
 // ExpiryLags reports whether data may have expired more than grace ms ago, and this node can have it deleted now.

@@ -402,15 +402,5 @@ func (r *Replica) Queued() int { return int(r.queue.queuedBatches.Load()) }
 func (r *Replica) Drain(ctx context.Context) error {
 	done := make(chan error, 1)
 	r.push(&Request{Batch: wire.Batch{Flags: wire.FlagWrites}, Deadline: r.host.Deadline(), Done: func(err error) { done <- err }}, false)
-	return await(ctx, done)
-}
-
-// await returns the result of a request, or the error of ctx.
-func await(ctx context.Context, done <-chan error) error {
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return host.Await(ctx, done)
 }

@@ -108,16 +108,14 @@ func New(h *host.Host, shared *Shared, p int, m *marks.State) *Replica {
 	r.blocked = blockedCalls{host: h, clock: r.Clock, push: r.push, byID: map[wire.BatchID]*blockedCall{}}
 	r.admission = admission{host: h, p: p, readers: &shared.readers, clock: r.Clock}
 	shared.queues = append(shared.queues, &r.queue.queuedBytes)
-	m.OnMark = func(db int, key []byte, mark store.Mark) {
-		if r.Leads() {
-			r.Observers.Notify(fsm.Change{Kind: fsm.Marked, DB: db, Key: key, Mark: mark})
+	notify := func(kind fsm.ChangeKind) func(int, []byte, store.Mark) {
+		return func(db int, key []byte, mark store.Mark) {
+			if r.Leads() {
+				r.Observers.Notify(fsm.Change{Kind: kind, DB: db, Key: key, Mark: mark})
+			}
 		}
 	}
-	m.OnConflict = func(db int, key []byte, was store.Mark) {
-		if r.Leads() {
-			r.Observers.Notify(fsm.Change{Kind: fsm.Conflicted, DB: db, Key: key, Mark: was})
-		}
-	}
+	m.OnMark, m.OnConflict = notify(fsm.Marked), notify(fsm.Conflicted)
 	return r
 }
 

@@ -254,7 +254,7 @@ func (s *replySlot) write(out *protocol.Writer) (refused bool) {
 	}
 	reply := s.b.Reply(s.i)
 	s.b.WriteReply(out, reply)
-	return len(reply) > 0 && reply[0] == '-'
+	return wire.IsError(reply)
 }
 
 // donatesAnswer reports whether a connection may keep the answer after the batch is freed. Shorter buffers are recycled.

@@ -21,9 +21,7 @@ func (id TxID) HasHome() bool { return id.Term != 0 }
 
 // Append appends the encoding of the ID.
 func (id TxID) Append(b []byte) []byte {
-	b = binary.AppendUvarint(b, uint64(id.Home))
-	b = binary.AppendUvarint(b, id.Term)
-	return binary.AppendUvarint(b, id.Number)
+	return pack.AppendUvarints(b, uint64(id.Home), id.Term, id.Number)
 }
 
 // ReadTxID decodes a transaction ID.
