@@ -85,7 +85,7 @@ type report struct {
 	since      int64 // ms; when the announced write began to wait
 	announced  Write // zero: no write is waiting
 	partitions []Partition
-	savings    Savings // this and the following fields are omitted if all from there on are zero
+	savings    Savings // release 0.8.0 omits the fields from here on while they are zero
 	reserving  int64   // see Local.Reserving
 	paused     bool    // see Planner.Pause
 	floor      int64   // see Local.Floor
@@ -112,29 +112,11 @@ func (r *report) encode() []byte {
 			b = binary.LittleEndian.AppendUint64(b, u.Coldness)
 		}
 	}
-	if r.floor > 0 || r.urgent || r.disk != (Disk{}) {
-		b = appendVarints(r.savings.appendTo(b), r.reserving, bit(r.paused), r.floor)
-		if r.floor > 0 {
-			b = appendVarints(b, r.shortage)
-		}
-		if r.disk != (Disk{}) {
-			return appendVarints(b, bit(r.urgent), r.disk.Limit, bit(r.disk.Full))
-		}
-		if r.urgent {
-			b = appendVarints(b, 1)
-		}
-		return b
+	b = appendVarints(r.savings.appendTo(b), r.reserving, bit(r.paused), r.floor)
+	if r.floor > 0 {
+		b = appendVarints(b, r.shortage)
 	}
-	if r.paused {
-		return appendVarints(r.savings.appendTo(b), r.reserving, 1)
-	}
-	if r.reserving > 0 {
-		return appendVarints(r.savings.appendTo(b), r.reserving)
-	}
-	if r.savings.Enabled || len(r.savings.Replicas) > 0 {
-		return r.savings.appendTo(b)
-	}
-	return b
+	return appendVarints(b, bit(r.urgent), r.disk.Limit, bit(r.disk.Full))
 }
 
 // decodeReport ignores trailing bytes, so that a later release can add fields.

@@ -199,8 +199,6 @@ func (x *localParticipant) runCalls(tx *engine.Tx, calls []wire.TxCall) response
 	answer := append(make([]byte, 0, 64), byte(wire.TxDone), 0)
 	for _, call := range calls {
 		switch {
-		case call.Flags&wire.CallBlockReads != 0: // a coordinator of release 0.3 publishes messages before it commits
-			x.run.Hide(replica.EveryKey)
 		case call.Flags&wire.CallStayLocked != 0:
 			x.staysLocked = true
 		case call.Flags&wire.CallUsage != 0:

@@ -86,7 +86,7 @@ const (
 	CallScripted                     // a script makes the call
 	CallCut                          // runs no command, but adds the partition to the cut whose ID is in Client
 	CallRepeat                       // repeats a read whose hits and misses are already counted
-	CallBlockReads                   // runs no command, but makes all reads of the partition wait for the transaction
+	CallBlockReads                   // reserved; no supported release sends it
 	CallUsage                        // runs no command, but appends engine.Tx.Memory to the reply as a u64
 	CallStayLocked                   // runs no command, but makes the partition prepare even if it has no changes
 )
