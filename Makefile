@@ -63,8 +63,6 @@ APPLICATIONS = python3-celery python3-redis python3-rq python3-django-redis pyth
 APPLICATIONS += ruby-railties ruby-activejob ruby-redis-actionpack ruby-webrick php-laravel-framework
 # redis-rb 5 is unpacked from Debian 13 into its own directory, because Sidekiq 6 needs version 4.
 APPLICATIONS += mmdebstrap debian-archive-keyring
-# Debian's npm conflicts with other distributions of Node.js.
-APPLICATIONS += $(shell command -v npm >/dev/null || echo nodejs npm)
 PEERS_DIR = $${XDG_CACHE_HOME:-$$HOME/.cache}/cached-peers
 
 peers: ## Install the servers and applications used by tests and benchmarks (Debian)

@@ -20,7 +20,9 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the linter, the API check and the upgrade test need earlier commits
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
+      - uses: actions/setup-node@v4
+        with: {node-version: "26"}
       - uses: mamba-org/setup-micromamba@v2
       # As root, for the tests with networks of their own.
       - run: sudo --preserve-env=HOME env "PATH=$PATH" .ci/run ${{ matrix.parts }}

@@ -17,7 +17,9 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the upgrade test builds the last release
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
+      - uses: actions/setup-node@v4
+        with: {node-version: "26"}
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env=HOME,CI env "PATH=$PATH" make peers "$TARGET"
         env: {TARGET: "${{ matrix.target }}"}
@@ -35,7 +37,9 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
+      - uses: actions/setup-node@v4
+        with: {node-version: "26"}
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env=HOME env "PATH=$PATH" NIGHTLY=1 .ci/run ${{ matrix.part }}
   race:
@@ -52,7 +56,9 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
+      - uses: actions/setup-node@v4
+        with: {node-version: "26"}
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env=HOME,CI env "PATH=$PATH" make peers race-long "PACKAGES=$PACKAGES"
         env: {PACKAGES: "${{ matrix.packages }}"}
@@ -63,7 +69,9 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0} # the chart is upgraded from the last release
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
+      - uses: actions/setup-node@v4
+        with: {node-version: "26"}
       - uses: mamba-org/setup-micromamba@v2
       - run: sudo --preserve-env=HOME env "PATH=$PATH" make platform-tools test-platform
   govulncheck:
@@ -73,7 +81,9 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
+      - uses: actions/setup-node@v4
+        with: {node-version: "26"}
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/lint
         env: {VULNDB: "https://vuln.go.dev"}

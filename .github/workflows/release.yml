@@ -17,7 +17,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
-        with: {go-version: "1.26", check-latest: true}
+        with: {go-version: "1.27", check-latest: true}
       - run: make release
         env: {TAG: "${{ github.ref_name }}"}
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/*

@@ -16,9 +16,6 @@ func ServerID(node NodeID, life string, generation uint64) raft.ServerID {
 
 // NodeOf returns the node of a replica.
 func NodeOf(id raft.ServerID) NodeID {
-	s := string(id)
-	if i := strings.LastIndexByte(s, '#'); i >= 0 {
-		return s[:i]
-	}
-	return s
+	node, _, _ := strings.CutLast(string(id), "#")
+	return node
 }

@@ -20,11 +20,8 @@ type ServerID string
 
 // node returns the ID of the replica's node, for use in messages.
 func (id ServerID) node() string {
-	s := string(id)
-	if i := strings.LastIndexByte(s, '#'); i >= 0 {
-		return s[:i]
-	}
-	return s
+	node, _, _ := strings.CutLast(string(id), "#")
+	return node
 }
 
 // Server is a replica in a configuration.

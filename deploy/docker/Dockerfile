@@ -2,7 +2,7 @@
 #
 #   docker build -f deploy/docker/Dockerfile -t cached .
 #   docker run -p 6379:6379 -e CACHED_REQUIREPASS=secret cached
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

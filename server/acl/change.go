@@ -237,12 +237,12 @@ const setsEvents = "config|set|notify-keyspace-events"
 // grantCommand allows a command, a subcommand, or a command with one first
 // argument, which is written as a subcommand is.
 func (ch changer) grantCommand(s *selector, name string) error {
-	at := strings.LastIndexByte(name, '|')
-	if at < 0 {
+	parent, arg, ok := strings.CutLast(name, "|")
+	if !ok {
 		return ch.permitNamed(s, name, true)
 	}
-	c := ch.table.Find(name[:at])
-	switch arg := name[at+1:]; {
+	c := ch.table.Find(parent)
+	switch {
 	case c == nil:
 		return ch.permitUnsupported(s, name, true)
 	case c.Parent() != nil && !strings.EqualFold(name, setsEvents):

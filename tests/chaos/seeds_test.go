@@ -29,9 +29,6 @@ func TestSimulationIsDeterministic(t *testing.T) {
 	if os.Getenv("SEEDS") == "" {
 		t.Skip("compiles Go's library anew: make seeds runs it")
 	}
-	if !strings.HasPrefix(runtime.Version(), "go1.26") {
-		t.Skipf("tests/internal/seeded knows the runtime of Go 1.26, this is %s", runtime.Version())
-	}
 	first, seeds := number("SEED", 1), number("SEEDS", 200)
 	const group = "../../cluster/group"
 	// Simulations of one package share a binary.

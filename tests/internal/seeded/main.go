@@ -128,7 +128,7 @@ func write(dir string) (string, error) {
 			edited[e.file] = string(b)
 		}
 		if n := strings.Count(edited[e.file], e.old); n != 1 {
-			return "", fmt.Errorf("%s has %d places that say %q; the edits are for Go 1.26, use that", from, n, e.old)
+			return "", fmt.Errorf("%s has %d places that say %q; the edits are for Go 1.27, use that", from, n, e.old)
 		}
 		edited[e.file] = strings.Replace(edited[e.file], e.old, e.new, 1)
 		replace[from] = filepath.Join(dir, strings.ReplaceAll(e.file, "/", "_"))
