@@ -7,9 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 const (
@@ -159,7 +158,7 @@ func TestReadsMeetTheirDeadlineWhereverTheCacheHangs(t *testing.T) {
 		{"discard", isHit, 1, FromDirect},
 	} {
 		t.Run(step.name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				k, srv := stallingCache(t, step.state, step.replies, Policy{})
 				srv.answer.value = []byte("not JSON")
 				srv.expect(t, k, step.source)
@@ -172,7 +171,7 @@ func TestReadsMeetTheirDeadlineWhereverTheCacheHangs(t *testing.T) {
 }
 
 func TestOverdueRepliesOpenTheBreakerUntilTheCacheReplies(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k, srv := stallingCache(t, isHit, 0, Policy{})
 		for i := range sickAfter + 1 {
 			began, want := time.Now(), loadTime
@@ -190,7 +189,7 @@ func TestOverdueRepliesOpenTheBreakerUntilTheCacheReplies(t *testing.T) {
 }
 
 func TestAnOverdueRequestEndsAtTheCallersDeadline(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k, _ := stallingCache(t, isHit, 0, Policy{})
 		ctx, cancel := context.WithTimeout(t.Context(), callerTime)
 		began, ran := time.Now(), make(chan time.Duration)
@@ -207,7 +206,7 @@ func TestAnOverdueRequestEndsAtTheCallersDeadline(t *testing.T) {
 }
 
 func TestSkippedBatchesDoNotKeepTheBreakerOpen(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k, srv := stallingCache(t, isHit, 100, Policy{})
 		for range sickAfter {
 			k.c.health.saw(true)
@@ -220,7 +219,7 @@ func TestSkippedBatchesDoNotKeepTheBreakerOpen(t *testing.T) {
 }
 
 func TestPolicyFailGivesTheCacheTheWholeDeadline(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k, srv := stallingCache(t, isHit, 0, Policy{OnDown: Fail()})
 		time.AfterFunc(callerTime*9/10, srv.thaw)
 		srv.expect(t, k, FromServer)
@@ -228,7 +227,7 @@ func TestPolicyFailGivesTheCacheTheWholeDeadline(t *testing.T) {
 }
 
 func TestWaitersBypassALeaseOnlyAfterAnOutage(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k, srv := stallingCache(t, isWait, 100, Policy{})
 		time.AfterFunc(callerTime*9/10, srv.thaw)
 		srv.expect(t, k, FromServer)
@@ -241,7 +240,7 @@ func TestWaitersBypassALeaseOnlyAfterAnOutage(t *testing.T) {
 }
 
 func TestUnusedLeasesAreReleased(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k, srv := stallingCache(t, isLoad, 0, Policy{})
 		k.c.health.noteIncident() // only then do requests outlast their allowance
 		srv.expectMany(t, k, 3)
@@ -258,7 +257,7 @@ func TestUnusedLeasesAreReleased(t *testing.T) {
 }
 
 func TestUpdateCommitsInTimeWhileTheCacheHangs(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k, srv := stallingCache(t, isHit, 0, Policy{})
 		for _, want := range []time.Duration{callerTime / 4, callerTime / 4, 0} {
 			ctx, began := limitedTo(t, callerTime), time.Now()

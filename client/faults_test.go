@@ -14,7 +14,6 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -370,7 +369,7 @@ func TestEveryCallUnderEveryFault(t *testing.T) {
 	} {
 		for name, c := range everyCall {
 			t.Run(fault.name+"/"+name, func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					m := newPausableCluster()
 					a := m.start(t, c.call)
 					m.writes.Store(0)
@@ -408,7 +407,7 @@ func TestCallsToAHungServerEndAtCancelOrCommandTimeout(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprintf("%s/canceled=%v", name, canceled), func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					m, timeout := newPausableCluster(), limit
 					if canceled {
 						timeout = time.Minute
@@ -433,7 +432,7 @@ func TestCallsToAHungServerEndAtCancelOrCommandTimeout(t *testing.T) {
 }
 
 func TestCallsKeepTheirDeadlineWhenTheQueueIsFull(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newPausableCluster()
 		a := m.start(t, everyCall["Set"].call, WithRouting(Single), func(o *options) { o.conns = -1 })
 		m.pause(time.Second)
@@ -451,7 +450,7 @@ func TestCallsKeepTheirDeadlineWhenTheQueueIsFull(t *testing.T) {
 
 func TestClientConnectsIfConnectingOutlastsEveryCall(t *testing.T) {
 	for _, timeout := range []time.Duration{100 * time.Millisecond, time.Minute} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := newPausableCluster()
 			c := m.dial(t, "b:1", WithTimeouts(0, timeout), WithCredentials(func(context.Context) (_, _ string, _ error) {
 				time.Sleep(300 * time.Millisecond)
@@ -489,7 +488,7 @@ func TestPooledCallsConnectIfConnectingOutlastsEveryCall(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c := newPausableCluster().dial(t, "b:1", WithCredentials(func(ctx context.Context) (_, _ string, _ error) {
 					sleep(ctx, 300*time.Millisecond)
 					return "", "", ctx.Err()
@@ -506,7 +505,7 @@ func TestPooledCallsConnectIfConnectingOutlastsEveryCall(t *testing.T) {
 }
 
 func TestSingleRoutingLeavesOnlyAHungAddress(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newPausableCluster()
 		c := m.dial(t, "a:1,b:1", WithRouting(Single))
 		m.pause(time.Second)
@@ -530,7 +529,7 @@ func TestSingleRoutingLeavesOnlyAHungAddress(t *testing.T) {
 }
 
 func TestConnectionsOfABurstAreReleased(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newPausableCluster()
 		a := m.start(t, everyCall["Set"].call)
 		time.Sleep(5 * time.Second) // the connections of Dial close in the background
@@ -538,14 +537,13 @@ func TestConnectionsOfABurstAreReleased(t *testing.T) {
 		m.pause(100 * time.Millisecond)
 		callsEvery(0, 50, func(id string) { a.Do(t.Context(), "BLPOP", id, 0) })
 		expectCount(t, "connections after the burst", &m.conns, before+50)
-		time.Sleep(trimPoolEvery)
-		synctest.Wait()
+		synctest.Sleep(trimPoolEvery)
 		expectCount(t, "connections when idle", &m.conns, before+idleConns)
 	})
 }
 
 func TestDirectLoadEndsWithItsLastCaller(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		k, _ := stallingCache(t, isHit, 0, Policy{OnDown: LoadDirect(1)})
 		var loads atomic.Int64
 		var ran time.Duration
@@ -580,7 +578,7 @@ func TestDirectLoadEndsWithItsLastCaller(t *testing.T) {
 func TestWorkRecordsResultsThroughAPauseButNotBeyondGrace(t *testing.T) {
 	const grace = 5 * time.Second
 	for pause, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Minute: grace + 2*queueStop} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := newPausableCluster()
 			a := m.start(t, workOnce)
 			ctx, stop := context.WithCancel(t.Context())
@@ -600,7 +598,7 @@ func TestWorkRecordsResultsThroughAPauseButNotBeyondGrace(t *testing.T) {
 
 func TestRunningSubscriptionReportsAGapOnlyAfterAHang(t *testing.T) {
 	for pause, wantGap := range map[time.Duration]bool{500 * time.Millisecond: false, 20 * time.Second: true} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := newPausableCluster()
 			messages, gap := 0, false // the server sends one message per SUBSCRIBE
 			for _, err := range m.dial(t, "b:1").Subscribe(limitedTo(t, 30*time.Second), "news") {

@@ -12,9 +12,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -126,7 +126,7 @@ func forEachWrite(t *testing.T, prefix string, test func(*testing.T, *mockCluste
 		},
 	} {
 		t.Run(prefix+name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				test(t, new(mockCluster), func(c *Client) error { return send(limitedTo(t, time.Hour), c) })
 			})
 		})
@@ -203,7 +203,7 @@ func TestSentWriteStaysAmbiguous(t *testing.T) {
 
 func TestCanceledWriteIsAmbiguousOnlyAfterHandshake(t *testing.T) {
 	for command, want := range map[string]error{"HELLO": ErrUnavailable, "INCR": ErrAmbiguous} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			m := new(mockCluster)
 			c := m.dialIdle(t)
 			m.fault.Store(&leaderFault{command: command})
@@ -232,7 +232,7 @@ func TestHandshakeTimeoutIsNotRetriedWithoutAnotherNode(t *testing.T) {
 }
 
 func TestWriteWithoutCredentialsIsNotAmbiguous(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		began, expired := time.Now(), errors.New("the token has expired")
 		c := new(mockCluster).dial(t, "a:1", WithRouting(Single), WithCredentials(func(context.Context) (user, password string, err error) {
 			if time.Since(began) > 0 {

@@ -8,9 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestPausedSubscriber(t *testing.T) {
@@ -25,7 +24,7 @@ func TestPausedSubscriber(t *testing.T) {
 		"gets ErrGap after the cap": {40, 1 << 20, false, 32, 34, ErrGap},
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				padding := strings.Repeat("x", tc.size)
 				s := &fakeServer{standalone: true, reply: func(conn net.Conn, command string) string {
 					if strings.HasSuffix(command, "UNSUBSCRIBE") {

@@ -7,9 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestLeaseOfAnAbandonedLookupIsReclaimed(t *testing.T) {
@@ -27,7 +26,7 @@ func TestLeaseOfAnAbandonedLookupIsReclaimed(t *testing.T) {
 	} {
 		for _, call := range []string{"GetOrLoad", "GetOrLoadMany"} {
 			t.Run(tc.name+"/"+call, func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					resumed := make(chan struct{})
 					s := &fakeServer{standalone: true, reply: func(_ net.Conn, command string) string {
 						if strings.Contains(command, "n:1") {

@@ -3,13 +3,12 @@ package client
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestPatienceLetsAHungServerDelayOnlyTheFirstCalls(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const commandTimeout = 3 * time.Second
 		s := outage{patience: 4 * time.Second}
 		hang := func(ctx context.Context) error {

@@ -5,8 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/cachedserver/cached/internal/test/suite"
+	"testing/synctest"
 )
 
 func TestRetryKeepsPipelineOrder(t *testing.T) {
@@ -30,7 +29,7 @@ func TestRetryKeepsPipelineOrder(t *testing.T) {
 	} {
 		for _, layout := range []string{"standalone", "cached cluster", "Redis Cluster"} {
 			t.Run(tc.name+"/"+layout, func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					var seen sync.Map
 					s := &fakeServer{standalone: layout == "standalone", reply: func(_ net.Conn, command string) string {
 						switch _, again := seen.LoadOrStore(command, true); {

@@ -8,9 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // checkRoutes checks which nodes receive each kind of call. Calls with one key must reach the nodes in
@@ -55,7 +54,7 @@ func checkRoutes(t *testing.T, s *fakeServer, c *Client, single, batch string) {
 }
 
 func TestAllReadsShareOneRoute(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &fakeServer{reply: func(_ net.Conn, command string) string {
 			if command == "READONLY" || strings.HasPrefix(command, "CLIENT CONSISTENCY") {
 				t.Errorf("%s allows stale reads", command)
@@ -68,7 +67,7 @@ func TestAllReadsShareOneRoute(t *testing.T) {
 }
 
 func TestBatchedReadsAvoidFollowersThatLackSomeKeys(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &fakeServer{reply: func(_ net.Conn, command string) string {
 			if command != "CLUSTER SLOTS" {
 				return ""
@@ -86,7 +85,7 @@ func TestMSetWithTTLIsOneCommand(t *testing.T) {
 		standalone bool
 		routing    Routing
 	}{{false, Auto}, {false, Single}, {true, Auto}, {true, Single}} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := &fakeServer{standalone: tc.standalone}
 			err := s.dial(t, WithRouting(tc.routing)).MSet(t.Context(), map[string][]byte{"{a}1": nil, "{a}2": nil, "b": nil}, time.Hour)
 			if commands, _ := s.take(); err != nil || len(commands) != 1 {
@@ -109,7 +108,7 @@ func TestGetOrLoadManyLeasesWithinOneSlot(t *testing.T) {
 		"one address":   {option: WithRouting(Single), want: "MLEASE c:1,MLEASE c:2,MLEASE c:3"},
 		"standalone":    {standalone: true, want: "MLEASE c:1 c:2 c:3"},
 	} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := &fakeServer{standalone: tc.standalone, reply: func(_ net.Conn, command string) string {
 				if strings.HasPrefix(command, "MGET") {
 					return "*3\r\n+v\r\n_\r\n_\r\n"

@@ -9,9 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // redirectingCluster is a Redis Cluster whose slots belong to a:1. That node redirects a command that ends
@@ -114,7 +113,7 @@ func TestRedirectsKeepPipelineOrder(t *testing.T) {
 		{"write after WATCH", "WATCH k,INCR k,MULTI,RPUSH k MOVED,EXEC", "a WATCH k,a INCR k", true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := new(redirectingCluster)
 				ran, err := r.exec(t, r.dial(t), tc.pipeline)
 				if ran != tc.ran || (err != nil) != tc.fails || err != nil && !errors.Is(err, ErrUnavailable) {
@@ -126,7 +125,7 @@ func TestRedirectsKeepPipelineOrder(t *testing.T) {
 }
 
 func TestPipelinesReloadTheSlotMapAfterMoved(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := new(redirectingCluster)
 		c := r.dial(t)
 		r.moved.Store(true)
@@ -139,7 +138,7 @@ func TestPipelinesReloadTheSlotMapAfterMoved(t *testing.T) {
 }
 
 func TestPipelinesReachANodeThatAnnouncesNoHost(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &fakeServer{reply: func(_ net.Conn, command string) string {
 			if command == "CLUSTER SLOTS" {
 				return "*1\r\n*3\r\n:0\r\n:16383\r\n*3\r\n$0\r\n\r\n:1\r\n+id\r\n"

@@ -8,9 +8,9 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -48,7 +48,7 @@ func serveAcrossCut(conn net.Conn, cutOff bool, stage *atomic.Int32) {
 
 func TestClientLeavesACutOffNodeThatListsOnlyItself(t *testing.T) {
 	for hosts, dialAt := range map[string]int32{"a:1": beforeCut, "a:1,b:1": cutNoticed} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var stage atomic.Int32
 			stage.Store(dialAt)
 			c, err := Dial(t.Context(), "redis://"+hosts, WithDialer(func(_ context.Context, _, addr string) (net.Conn, error) {

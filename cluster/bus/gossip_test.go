@@ -15,13 +15,12 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/hashicorp/memberlist"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func gossiper(t *testing.T, b *bus.Bus) *memberlist.Memberlist {
@@ -140,7 +139,7 @@ func TestWithTLSDatagramsAreRefused(t *testing.T) {
 }
 
 func TestGossipInVirtualTime(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net := sim.New(sim.Options{Seed: 3, MinDelay: time.Millisecond, MaxDelay: 5 * time.Millisecond, Loss: 0.02})
 		gossips(t, net.Open, func(b *bus.Bus) { net.Crash(b.Self()) })
 		time.Sleep(time.Minute) // memberlist's probes end by themselves

@@ -8,6 +8,7 @@ import (
 	"io"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -304,7 +305,7 @@ func TestAGroupSurvivesABadNetworkInVirtualTime(t *testing.T) {
 	suite.Extended(t)
 	for seed := range uint64(5) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) { badNetwork(t, seed) })
+			synctest.Test(t, func(t *testing.T) { badNetwork(t, seed) })
 		})
 	}
 }
@@ -355,7 +356,7 @@ func badNetwork(t *testing.T, seed uint64) {
 // TestARestartedEmptyReplicaIsAnother is the restart trap: messages for the old
 // incarnation do not reach the new one.
 func TestARestartedEmptyReplicaIsAnother(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net := sim.New(sim.Options{Seed: 1, MinDelay: time.Millisecond, MaxDelay: 2 * time.Millisecond})
 		members := group(t, 3, net.Open, net.Addr, 0)
 		leader := leaderOf(t, members)
@@ -390,7 +391,7 @@ func TestARestartedEmptyReplicaIsAnother(t *testing.T) {
 }
 
 func TestMisaddressedVotesAreRefused(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net := sim.New(sim.Options{Seed: 1})
 		a, _ := net.Open(bus.Options{Self: "a", ClusterName: "test", ClusterID: "id"})
 		b, _ := net.Open(bus.Options{Self: "b", ClusterName: "test", ClusterID: "id"})
@@ -418,7 +419,7 @@ func TestMisaddressedVotesAreRefused(t *testing.T) {
 }
 
 func TestABrokenSnapshotStreamIsAnError(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net := sim.New(sim.Options{Seed: 1, MinDelay: time.Millisecond, MaxDelay: time.Millisecond})
 		a, _ := net.Open(bus.Options{Self: "a", ClusterName: "test", ClusterID: "id"})
 		b, _ := net.Open(bus.Options{Self: "b", ClusterName: "test", ClusterID: "id"})

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 type writeCounter struct {
@@ -54,7 +52,7 @@ func TestAnEncryptedBatchTakesOneWrite(t *testing.T) {
 }
 
 func TestCloseInterruptsABlockedEncryptedBatch(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		client, _, _ := encryptedPipe(t)
 		result, began := make(chan error), time.Now()
 		go func() {

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Kinds of calls of these tests.
@@ -33,7 +33,7 @@ type triangle struct {
 const longAnswer = 3 << 20
 
 func inTriangle(t *testing.T, f func(*triangle)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := &triangle{t: t, net: sim.New(sim.Options{Seed: 1, MinDelay: 100 * time.Microsecond, MaxDelay: 300 * time.Microsecond}), node: map[string]*bus.Bus{}}
 		for _, name := range []string{"a", "b", "c"} {
 			w.open(name, 1)

@@ -7,13 +7,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/hashicorp/raft"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // pair runs f with two replicas of a group in virtual time.
@@ -23,7 +22,7 @@ func pair(t *testing.T, change func(*bus.Options), f func(t *testing.T, from, to
 
 // joined is pair that shows the buses as well.
 func joined(t *testing.T, change func(*bus.Options), opened func(*bus.Bus), f func(t *testing.T, from, to *bus.Transport)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net := sim.New(sim.Options{Seed: 1, MinDelay: time.Millisecond})
 		var ends []*bus.Transport
 		for _, name := range []string{"a", "b"} {

@@ -7,11 +7,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // purposeRecorder is a log that records the result of callerPurpose for each function that reads it.
@@ -31,7 +30,7 @@ func (r *purposeRecorder) GetLog(index uint64, out *raft.Log) error {
 }
 
 func TestCallerPurposeRecognizesTheLibrarysFunctions(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"io"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/cachedserver/cached/cluster/wal"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // queueRecorder is a raft.FSM that passes on the entries of Raft's queue.
@@ -23,7 +23,7 @@ func (r queueRecorder) Apply(e *raft.Log) any {
 }
 
 func TestBacklogIsQueuedWithoutItsData(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		check := func(err error) {
 			t.Helper()
 			if err != nil {

@@ -4,15 +4,14 @@ import (
 	"errors"
 	"io"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestNobodyWaitsForAnEntryThatRaftDropsWhenItShutsDown fails, too, if a release of Raft renames the field.
 func TestNobodyWaitsForAnEntryThatRaftDropsWhenItShutsDown(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := raft.DefaultConfig()
 		c.LocalID, c.BatchApplyCh, c.LogOutput = "a", true, io.Discard
 		store := raft.NewInmemStore()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,7 +15,6 @@ import (
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 var abc = []string{"a", "b", "c"}
@@ -22,7 +22,7 @@ var abc = []string{"a", "b", "c"}
 // bubble runs a test in virtual time on a network with a small delay.
 func bubble(t *testing.T, f func(t *testing.T, l *lab)) {
 	t.Helper()
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, sim.Options{Seed: 1, MinDelay: 100 * time.Microsecond, MaxDelay: 300 * time.Microsecond})
 		defer l.close()
 		f(t, l)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/group"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // The model of one register: set, cas, get. The output of an operation whose
@@ -309,7 +309,7 @@ func patient(node string, seed uint64) func(*group.Options) {
 }
 
 func play(t *testing.T, seed uint64, length time.Duration) (history []porcupine.Operation, leases int64) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		o := sim.Options{Seed: seed, MinDelay: 100 * time.Microsecond, MaxDelay: time.Duration(1+rnd.IntN(20)) * time.Millisecond}
 		if seed%2 == 0 {

@@ -219,7 +219,7 @@ func TestEachChangeOfTheDiskMayFail(t *testing.T) {
 		t.Run(e.name, func(t *testing.T) {
 			n := 1
 			for failed := true; failed && !t.Failed(); n += suite.Rounds(3, 1) { // odd: every other one crashes as well
-				suite.Virtual(t, func(t *testing.T) { failed = runWithFault(t, e, n) })
+				synctest.Test(t, func(t *testing.T) { failed = runWithFault(t, e, n) })
 			}
 			if n < 100 {
 				t.Errorf("the history changed the disk %d times", n)

@@ -14,7 +14,6 @@ import (
 	"github.com/cachedserver/cached/cluster/atrest"
 	"github.com/cachedserver/cached/cluster/wal"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // steppedDisk holds each sync until the test receives from step, or until free is closed.
@@ -75,7 +74,7 @@ func checkPrefix(t *testing.T, o wal.Options, disk *simdisk.Disk, least uint64) 
 // TestAppendsContinueDuringRotation holds each sync of a rotation, appends meanwhile, and then crashes.
 func TestAppendsContinueDuringRotation(t *testing.T) {
 	for _, keys := range []*atrest.Ring{nil, someKeys(t)} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			disk := &steppedDisk{simdisk.New(), make(chan struct{}), make(chan struct{})}
 			o := wal.Options{Dir: "log", FS: disk, Sync: wal.EverySecond, Segment: 4 << 10, Keys: keys}
 			go func() { <-disk.step; <-disk.step }() // for the first segment
@@ -128,7 +127,7 @@ func TestAppendsContinueDuringRotation(t *testing.T) {
 
 // TestShortenedSegmentIsDetected removes whole records from the end of the previous segment.
 func TestShortenedSegmentIsDetected(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		disk := simdisk.New()
 		o := wal.Options{Dir: "log", FS: disk, Sync: wal.Never, Segment: 1 << 10}
 		w, err := wal.Open(o)

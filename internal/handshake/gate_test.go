@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // gateLoad counts the handshakes that pass through a gate.
@@ -35,14 +33,13 @@ func (l *gateLoad) arrive(count int, takes time.Duration, completes bool) {
 func (l *gateLoad) drain(count int64) (peak int64) {
 	for l.ended.Load() < count {
 		peak = max(peak, l.running.Load())
-		time.Sleep(stallTime / 2)
-		synctest.Wait()
+		synctest.Sleep(stallTime / 2)
 	}
 	return peak
 }
 
 func TestGateLimitsABurst(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l gateLoad
 		l.arrive(2000, stallTime/3, true)
 		if waiting := ReadStats().Waiting; waiting != 2000-Places {
@@ -55,7 +52,7 @@ func TestGateLimitsABurst(t *testing.T) {
 }
 
 func TestHealthyPeersPassStalledOnes(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l gateLoad
 		l.arrive(2000, 10*time.Second, false)
 		for round := range int64(9) {

@@ -11,8 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func oneTurn() *scheduler { return &scheduler{turns: func() int { return 1 }, yield: func() {}} }
@@ -30,7 +28,7 @@ func TestOrderOfTurns(t *testing.T) {
 		"started handshakes go first":     {[]Queue{Clients, started, Clients}, 2 * standingBacklog, []int{1, 2, 0}},
 		"no listener can starve the rest": {[]Queue{HTTP, HTTP, Clients, Clients}, 0, []int{0, 2, 1, 3}},
 	} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := oneTurn()
 			s.acquire(Clients, present)
 			var got []int
@@ -66,7 +64,7 @@ func TestOtherWorkRunsAfterEachCycle(t *testing.T) {
 }
 
 func TestAPeerThatHasLeftDoesNotStayInTheQueue(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := oneTurn()
 		s.acquire(Clients, present)
 		if s.acquire(Clients, func() bool { return true }) || s.readStats().Waiting != 0 {
@@ -77,7 +75,7 @@ func TestAPeerThatHasLeftDoesNotStayInTheQueue(t *testing.T) {
 
 func TestOnlyWastedWorkSlowsABacklogDown(t *testing.T) {
 	for result, want := range map[error]time.Duration{nil: 0, io.EOF: backOff * time.Millisecond} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s, start := oneTurn(), time.Now()
 			s.acquire(Clients, present)
 			time.AfterFunc(2*standingBacklog, func() {

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -104,7 +104,7 @@ func TestOnlyStallTimeoutAllowsSlowTransfer(t *testing.T) {
 		c.SetTimeout(timeout)
 		return c, c.SendEncoded(make([]byte, steps*writeStep))
 	}
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		if _, err := send(t, New); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("slow write with a fixed timeout: %v", err)
 		}

@@ -9,9 +9,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestACopyIsReadInPieces(t *testing.T) {
@@ -123,7 +122,7 @@ func TestAnyBytesComeThroughJSON(t *testing.T) {
 }
 
 func TestCopyEndsWhenItsReaderFails(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var charged atomic.Int64
 		c := New(0, func(n int64) { charged.Add(n) })
 		defer c.Close()

@@ -2,13 +2,12 @@ package broadcast
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestSubscriptionOfAFailedNodeExpires(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b, _ := newBroker(t, shards{}, "")
 		b.serveSubscribe("failed", []byte{byte(wantFeed)}, func([]byte) {})
 		for _, want := range []bool{true, false} {

@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -151,7 +150,7 @@ func TestCallsOnManyKeysRunSideBySide(t *testing.T) {
 }
 
 func TestIdleWorkersTakeTheNextJobAndEnd(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) { // it fails if a goroutine is left
+	synctest.Test(t, func(t *testing.T) { // it fails if a goroutine is left
 		w := engine.NewWorkers(8)
 		goroutines := map[string]bool{}
 		for range 20 {

@@ -3,9 +3,9 @@ package engine
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -34,7 +34,7 @@ func flushDuringSnapshot(t *testing.T, policy string) (*Engine, *store.Snapshot)
 }
 
 func TestWriteWaitsForSnapshotOfFlushedDatabase(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, sn := flushDuringSnapshot(t, "noeviction")
 		if got := e.PerformEvictions(1); got != EvictRunning || !e.EvictionPaused() {
 			t.Errorf("status %d during the snapshot, want a pause", got)

@@ -7,10 +7,10 @@ import (
 	"io"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -71,7 +71,7 @@ func TestCatchUpAlwaysEnds(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
 				o := Options{Target: Target{Addresses: []string{"down", "up"}}, Source: returningCluster{}}
 				o.Dial = func(_ context.Context, addr string) (net.Conn, error) {

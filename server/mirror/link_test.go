@@ -10,11 +10,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/respconn"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/store"
 )
@@ -29,7 +29,7 @@ func newTestLink(t *testing.T) (*Mirror, *link, net.Conn) {
 }
 
 func TestALinkTimesOutOnlyWithoutProgress(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, l, target := newTestLink(t)
 		send := func() (time.Duration, error) {
 			began := time.Now()

@@ -3,13 +3,12 @@ package mirror
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestOnlyALongWaitWithChangesIsAFault(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, pt := &Mirror{o: Options{Logger: slog.New(slog.DiscardHandler)}}, new(partition)
 		expect := func(when string, d time.Duration, advanced, want bool) {
 			for range d / roundEvery {

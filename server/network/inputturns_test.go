@@ -55,7 +55,7 @@ func queuedClients(t *testing.T, n int) (s *Server, conns []*Conn, wantAdmitted 
 }
 
 func TestInputTurnsFollowTheOrderOfArrival(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, conns, wantAdmitted := queuedClients(t, 7)
 		wantAdmitted(1)
 		for i, endTurn := range []func(){
@@ -80,7 +80,7 @@ func TestInputTurnsFollowTheOrderOfArrival(t *testing.T) {
 }
 
 func TestClientsResumeInBatchesAfterAShortage(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, conns, wantAdmitted := queuedClients(t, 8)
 		wantAdmitted(1)
 		time.Sleep(time.Millisecond) // so that the turn and the grants do not expire at the same instant
@@ -94,7 +94,7 @@ func TestClientsResumeInBatchesAfterAShortage(t *testing.T) {
 }
 
 func TestAnArrivedCommandStopsWaitingAtItsDeadline(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, conns, _ := queuedClients(t, 20)
 		last := conns[19]
 		last.fd = -1
@@ -110,7 +110,7 @@ func TestAnArrivedCommandStopsWaitingAtItsDeadline(t *testing.T) {
 }
 
 func TestPublishersAreWokenWhenCongestionEnds(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, _, _ := queuedClients(t, 0)
 		for _, end := range []func(){func() { s.chargeOutput(0) }, func() { time.Sleep(maxCongestion) }} {
 			s.beginCongestion(s.nowMs())

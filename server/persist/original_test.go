@@ -9,10 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/atrest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/config"
 	"github.com/cachedserver/cached/server/rdb"
 )
@@ -201,7 +201,7 @@ func TestASnapshotThatCannotBeReadIsToldWithItsRemedy(t *testing.T) {
 // TestANodeDoesNotEndBeforeItsDataIsSaved has the folder missing at first, as a disk would be full.
 func TestANodeDoesNotEndBeforeItsDataIsSaved(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "later")
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, dir, "--save", "60 1")
 		r.run("SET k 7")
 		ended := make(chan error, 1)

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // link is a hub that reports to another hub in virtual time.
@@ -18,7 +17,7 @@ type link struct {
 }
 
 func withLink(t *testing.T, test func(*testing.T, *link)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := new(link)
 		l.from, _ = hub(nil)
 		l.to = NewHub(Options{Charge: func(int64) {}, ChargeRemote: func(n int64) { l.charged.Add(n) }})

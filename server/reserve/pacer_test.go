@@ -3,15 +3,14 @@ package reserve
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestPacerResumesEviction(t *testing.T) {
 	const soon, timeout = recheckInterval / 10, time.Second
 	for event, want := range map[string]time.Duration{"release": soon, "remove": soon, "stall": timeout + recheckInterval} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var p Pacer
 			var copies atomic.Int64
 			copies.Store(2)

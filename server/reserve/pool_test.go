@@ -6,8 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 const testMemory = 128 * mib
@@ -41,7 +39,7 @@ func (n *fakeNode) request(t *testing.T, need Need) *Reservation {
 }
 
 func withFullNode(t *testing.T, f func(*testing.T, *fakeNode)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := new(fakeNode)
 		n.Pool = NewPool(n)
 		n.SetReclaimer(n)

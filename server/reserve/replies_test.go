@@ -2,9 +2,9 @@ package reserve
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/admit"
 )
 
@@ -26,7 +26,7 @@ func TestFullPeerLimitsTheRepliesOfAnEmptyNode(t *testing.T) {
 }
 
 func TestAwaitSentWaitsOnlyForRepliesThatExist(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(emptyNode{})
 		p.SetPeerRoom(0)
 		size := p.replyCapacity()

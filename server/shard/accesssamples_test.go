@@ -3,9 +3,9 @@ package shard_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 )
@@ -76,7 +76,7 @@ func TestANewLeaderKeepsWhatWasRead(t *testing.T) {
 }
 
 func TestIdleTimeCountsFollowerReadsOfKeysThatCannotBeEvicted(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		const keys = 1000 // enough for collisions among the samples
 		leader, follower := f.client(0), f.client(1)

@@ -5,12 +5,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestClientsAreActiveWhereverTheirRequestsCauseWork(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		for p := range parts {
 			f.move(p, 0)
@@ -28,8 +26,7 @@ func TestClientsAreActiveWhereverTheirRequestsCauseWork(t *testing.T) {
 			if c.command != nil {
 				f.client(1).do(c.command...)
 			}
-			time.Sleep(100 * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(100 * time.Millisecond)
 			for i, n := range f.nodes {
 				if got := n.log.ClientsActive(); got != c.want[i] {
 					t.Errorf("after %v, node %d reports active clients: %v", c.command, i, got)

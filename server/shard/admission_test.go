@@ -5,10 +5,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 
 // withFullCluster runs a test on three nodes whose memory is filled with the keys old0, old1 and so on.
 func withFullCluster(t *testing.T, policy string, test func(t *testing.T, f *fake)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 200*time.Microsecond)
 		for _, n := range f.nodes {
 			if err := n.ks.SetPolicy(policy); err != nil {

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
 )
 
@@ -50,7 +50,7 @@ func TestOnlyTransactionsThatEveryReplicaCanRunAreAtomicBatches(t *testing.T) {
 }
 
 func TestAtomicBatchesAreInFlightTogetherAndNoReadWaits(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, roundTrip)
 		p := layout.New(parts).Of([]byte("k"))
 		f.move(p, 0)
@@ -74,7 +74,7 @@ func TestAtomicBatchesAreInFlightTogetherAndNoReadWaits(t *testing.T) {
 }
 
 func TestWhoWaitsIsServedWhenAllOfAnAtomicBatchIsDone(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, roundTrip)
 		popped := make(chan string, 1)
 		go func() { popped <- f.client(0).do("BLPOP jobs 0") }()

@@ -4,15 +4,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestReadsTimeOutUnderALeaderWithoutAMajority(t *testing.T) {
 	for _, lease := range []time.Duration{0, 50 * time.Millisecond} {
 		for _, key := range []string{"changed", "expired"} {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFakeOf(t, 3, 1, 0, 0).servesExec()
 				f.client(0).do("SADD changed x")
 				f.client(0).do("SET expired v PX 5")

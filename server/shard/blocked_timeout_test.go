@@ -5,13 +5,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
 
 func TestWaitingBehindATransactionCountsTowardsATimeout(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		lead := f.leader(0)
 		go lead.log.Transact(&engine.Batch{DB: lead.ks.View(), Now: time.Now().UnixMilli(), All: true, Out: new(protocol.Writer),

@@ -3,9 +3,9 @@ package shard_test
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -20,7 +20,7 @@ func TestABrokenTransactionIsBrokenWhenAskedAgain(t *testing.T) {
 		"after its loss":    func(f *fake) { f.nodes[0].engine.DropGuards(0); f.client(0).do("SET n 2") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) { askAgainWhenBroken(t, breakGuard) })
+			synctest.Test(t, func(t *testing.T) { askAgainWhenBroken(t, breakGuard) })
 		})
 	}
 }

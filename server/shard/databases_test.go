@@ -2,13 +2,12 @@ package shard_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestKeyCountsDoNotWaitForLeadersDuringRecovery(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		f.client(0).atomically("SET k v")
 		for p := range parts {

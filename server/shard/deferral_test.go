@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -21,7 +20,7 @@ func (l *turnLog) RequestReplyTurn(bytes int64, wake func(bool)) {
 }
 
 func TestForwardedReadTakesOneTurnForAllItsParts(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(64 << 20)
@@ -43,7 +42,7 @@ func TestForwardedReadTakesOneTurnForAllItsParts(t *testing.T) {
 }
 
 func TestWriteWithLargeReplyRunsOnceInItsTurn(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(64 << 20)
@@ -69,7 +68,7 @@ func TestWriteWithLargeReplyRunsOnceInItsTurn(t *testing.T) {
 // The first attempt pops a short element and loses its reply. A preview of the retry would see the long one.
 func TestWriteThatMayBeLoggedRunsOnceWithoutATurn(t *testing.T) {
 	for _, pop := range [][]string{{"LPOP", "l"}, {"BLPOP", "l", "0"}} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)
 			for _, n := range f.nodes {
 				n.ks.SetMaxMemory(64 << 20)
@@ -101,7 +100,7 @@ func (turnQueue) ExpectReply() int64 { return reserve.ShortReply }
 func (q turnQueue) RequestReplyTurn(_ int64, wake func(bool)) { q <- wake }
 
 func TestEqualDeferredReadsShareOneTurnAndSeeTheLatestWrite(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(64 << 20)

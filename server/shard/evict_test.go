@@ -3,17 +3,17 @@ package shard_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 const roundTrip = 10 * time.Millisecond
 
 // evicting runs a test on three nodes with a policy, and a partition whose keys {k}0 to {k}9 have a TTL, the first being the coldest.
 func evicting(t *testing.T, policy string, test func(t *testing.T, f *fake, leader *node, p int)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, roundTrip)
 		for _, n := range f.nodes {
 			if err := n.ks.SetPolicy(policy); err != nil {

@@ -7,11 +7,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -80,7 +80,7 @@ func TestExpiryIsLinearizable(t *testing.T) {
 			{"read", "HGET h f", "$1 v"}, {"read", "HEXISTS h f", ":1"},
 		},
 	} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 4, 3*time.Millisecond, 0)
 			f.client(0).do("HSET h lasting v")
 			if !porcupine.CheckOperations(expiringModel, recordExpiringHistory(f, commands)) {
@@ -91,7 +91,7 @@ func TestExpiryIsLinearizable(t *testing.T) {
 }
 
 func TestAnExpiredKeyStaysExpiredUnderALeaderWhoseClockIsBehind(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, time.Millisecond, 0)
 		f.nodes[1].clock.Advance(-400 * time.Millisecond)
 		f.client(0).do("SET k v PX 5")
@@ -106,7 +106,7 @@ func TestAnExpiryThatATransactionSawSurvivesALeaderChange(t *testing.T) {
 	k := keysAmong(2, 2)
 	for _, commands := range []string{"SCARD $1", "DEL $1", "SPOP $1", "SCARD $0,SCARD $1", "SUNION $0 $1"} {
 		for leader := range 2 {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 				f.move(1, leader)
 				f.nodes[2].clock.Advance(-400 * time.Millisecond)
@@ -125,7 +125,7 @@ func TestAnExpiryThatATransactionSawSurvivesALeaderChange(t *testing.T) {
 }
 
 func TestFullDisksHideOnlyTheExpiryOfKeysThatMayBeRenewed(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0).servesExec()
 		for _, key := range []string{"renewed", "replaced", "other"} {
 			f.client(0).do("SET " + key + " v PX 500")
@@ -150,7 +150,7 @@ func TestFullDisksHideOnlyTheExpiryOfKeysThatMayBeRenewed(t *testing.T) {
 }
 
 func TestReadOfAnExpiredKeyNamesAFullLog(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		f.client(0).do("SET k v PX 5")
 		f.nodes[0].full.Store(true)
@@ -162,7 +162,7 @@ func TestReadOfAnExpiredKeyNamesAFullLog(t *testing.T) {
 }
 
 func TestReadOfAnExpiredKeyGetsBusyBehindALongScript(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		f.busy.Store(int64(time.Second))
 		f.client(0).do("SET k v PX 5")

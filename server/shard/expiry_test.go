@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/store"
 )
 
@@ -35,7 +35,7 @@ func (f *fake) fillExpiringHash(t *testing.T) time.Time {
 func (n *node) expiredFields() int64 { return n.ks.Stats().ExpiredFields }
 
 func TestExpiredFieldsAreDeletedWithoutWaitingForTicksOrEntries(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 200*time.Microsecond, 0)
 		at := f.fillExpiringHash(t)
 		time.Sleep(time.Until(at))
@@ -53,7 +53,7 @@ func TestExpiredFieldsAreDeletedWithoutWaitingForTicksOrEntries(t *testing.T) {
 }
 
 func TestExpiredFieldsMakeRoomBeforeLiveKeysAreEvicted(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 10*time.Microsecond)
 		for _, n := range f.nodes {
 			if err := n.ks.SetPolicy("allkeys-lru"); err != nil {
@@ -85,7 +85,7 @@ func TestExpiredFieldsMakeRoomBeforeLiveKeysAreEvicted(t *testing.T) {
 
 func TestWritesWaitForMassExpiryFromItsStart(t *testing.T) {
 	for _, policy := range []string{"allkeys-lru", "noeviction"} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFake(t, 3, 10*time.Microsecond)
 			for _, n := range f.nodes {
 				if err := n.ks.SetPolicy(policy); err != nil {
@@ -126,7 +126,7 @@ func (n *node) countExpiry(_ int, key []byte, why store.Removal) {
 
 func TestAnExpiryIsPublishedOnceAcrossAHandover(t *testing.T) {
 	for first := range 3 {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, time.Millisecond, 0)
 			c := f.client(0)
 			for _, line := range []string{"SET before v PX 5", "HSETEX hash PX 5 FIELDS 1 f v", "SET after v PX 500"} {

@@ -2,16 +2,16 @@ package shard_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
 // What waits for a leader is sent as soon as there is one, in virtual time: at that very
 // moment, not when it is time to look again.
 func TestWaitingCallsGoToANewLeaderAtOnce(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		p := int(protocol.Slot([]byte("k"))) * parts / 16384
 		c := f.client(0)

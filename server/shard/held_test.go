@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -15,7 +14,7 @@ import (
 // transferred, stays in the queue, in order, until it takes entries again or another node leads.
 func TestWritesWaitForAFullLog(t *testing.T) {
 	for _, moves := range []bool{false, true} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)
 			lead := f.nodes[0]
 			f.client(0).do("SADD s a b c d")
@@ -53,7 +52,7 @@ func TestWritesWaitForAFullLog(t *testing.T) {
 // TestNobodyWaitsForeverForAFullLog: writes and transactions are refused at their deadlines, and say
 // that they were not done.
 func TestNobodyWaitsForeverForAFullLog(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		lead := f.nodes[0]
 		lead.full.Store(true)

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -25,7 +25,7 @@ func keyOf(p int) string {
 func hang(t *testing.T, calls []string, after func(*fake)) (replies []string, took time.Duration) {
 	t.Helper()
 	const p = 1 // led by node 1
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		f.client(0).do("SET " + keyOf(p) + " 1")
 		f.nodes[1].hung.Store(true)
@@ -66,7 +66,7 @@ func TestCallsToAHungLeaderGoToTheNext(t *testing.T) {
 // TestNextLeaderRepliesToTheUnrepeatableCallsOfAHungLeader: a leader hangs when it has done what it was asked, and
 // not yet said so. Those who lead next know what it has replied.
 func TestNextLeaderRepliesToTheUnrepeatableCallsOfAHungLeader(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		key := keyOf(1)
 		f.client(0).do("SET", "{"+key+"}long", strings.Repeat("x", 2000))
@@ -131,7 +131,7 @@ func TestNothingIsSentToAHungLeader(t *testing.T) {
 }
 
 func TestRequestsWaitForAMajorityOnlyAtTheStartOfAnOutage(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 0)
 		f.client(0).do("SET " + keyOf(1) + " 1")
 		f.nodes[1].hung.Store(true)
@@ -153,7 +153,7 @@ func TestRequestsWaitForAMajorityOnlyAtTheStartOfAnOutage(t *testing.T) {
 
 // TestASlowLeaderIsWaitedFor: a deadline ends nothing that a node is at work on.
 func TestASlowLeaderIsWaitedFor(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, 5*time.Second) // each entry takes so long
 		if got := f.client(0).do("INCR " + keyOf(1)); got != ":1" {
 			t.Errorf("INCR through a leader that takes its time: %q", got)
@@ -162,7 +162,7 @@ func TestASlowLeaderIsWaitedFor(t *testing.T) {
 }
 
 func TestRequestsWaitForSequenceNumbersWhileTheLeaderResponds(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const requests = 300 // more than the reply cache holds
 		f, key := newFake(t, 3, 0).servesExec(), keyOf(1)
 		f.nodes[1].replyDelay.Store(int64(15 * time.Second)) // longer than the timeout

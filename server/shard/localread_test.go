@@ -4,9 +4,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -19,7 +19,7 @@ func newSingleLeaderFake(t *testing.T) (*fake, []string) {
 }
 
 func TestLocalMGETIsImmediateUnlessItFollowsAWrite(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		c := f.client(0)
 		calls := c.n.log.NewInflight()
@@ -41,7 +41,7 @@ func TestLocalMGETIsImmediateUnlessItFollowsAWrite(t *testing.T) {
 }
 
 func TestLocalMGETSeesWholeTransactions(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		defer f.auditSum(t, k, 10)()
 		for _, step := range []string{"calls", "before decided", "before finished"} {
@@ -55,7 +55,7 @@ func TestLocalMGETSeesWholeTransactions(t *testing.T) {
 }
 
 func TestLocalMGETWaitsForAnUndecidedTransaction(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		f.delayStep("before decided", time.Second)
 		var all sync.WaitGroup

@@ -4,14 +4,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
 func TestWritesThatChangeNothingAreNotLogged(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		c, absent := f.client(0), []string{"{" + k[0] + "}x", "{" + k[1] + "}x"}
 		for _, test := range []struct {
@@ -38,7 +38,7 @@ func TestWritesThatChangeNothingAreNotLogged(t *testing.T) {
 }
 
 func TestDeleteFollowsAPipelinedWriteOfItsKey(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		c, a, b := f.client(0), "{"+k[0]+"}x", "{"+k[1]+"}x"
 		calls := c.n.log.NewInflight()
@@ -58,7 +58,7 @@ func TestDeleteFollowsAPipelinedWriteOfItsKey(t *testing.T) {
 }
 
 func TestDeleteDoesNotSeeAnUndecidedDeletion(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		f.delayStep("before decided", time.Second)
 		var all sync.WaitGroup
@@ -73,7 +73,7 @@ func TestDeleteDoesNotSeeAnUndecidedDeletion(t *testing.T) {
 }
 
 func TestDeposedLeaderForwardsADeleteOfAnAbsentKey(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newSingleLeaderFake(t)
 		told := f.overtake(0, 1)
 		time.AfterFunc(100*time.Millisecond, told)

@@ -3,16 +3,16 @@ package shard_test
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestPopsOfABacklogAreInFlightTogetherAndOneTooManyWaits, at the leader and through other nodes.
 func TestPopsOfABacklogAreInFlightTogetherAndOneTooManyWaits(t *testing.T) {
 	for _, pop := range []string{"BLPOP {q}none {q} 0", "BLMOVE {q} {q}taken LEFT RIGHT 0", "BLMPOP 0 1 {q} LEFT"} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFake(t, 3, roundTrip)
 			p := layout.New(parts).Of([]byte("q"))
 			f.client(0).do("RPUSH {q} a b")

@@ -5,14 +5,13 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Nothing reads the snapshot, as if the disk of a WAL compaction or the receiver of a resync hung.
 func TestProtectedWritesDoNotWaitForAStalledSnapshot(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 200*time.Microsecond, 0)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(2 * fullMemory)

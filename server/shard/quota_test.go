@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/layout"
@@ -17,7 +18,7 @@ import (
 // alone, only of that prefix, and the same everywhere.
 func TestAPrefixKeepsToItsQuotaOnAllReplicasWhileLeadersMove(t *testing.T) {
 	suite.Extended(t)
-	suite.Virtual(t, quotaHoldsWhileLeadersMove)
+	synctest.Test(t, quotaHoldsWhileLeadersMove)
 }
 
 func quotaHoldsWhileLeadersMove(t *testing.T) {
@@ -86,7 +87,7 @@ func (f *fake) agreeSoon(t *testing.T) {
 }
 
 func TestAFullPrefixRefusesWritesOnAllReplicasAlike(t *testing.T) {
-	suite.Virtual(t, fullPrefixRefusesWrites)
+	synctest.Test(t, fullPrefixRefusesWrites)
 }
 
 func fullPrefixRefusesWrites(t *testing.T) {

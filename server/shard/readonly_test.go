@@ -6,16 +6,16 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
 
 func TestTransactionsReadCommittedStateWhileDisksAreFull(t *testing.T) {
 	for _, stuck := range []string{"SREM KEY x", "SPOP KEY"} { // a plain entry, and a speculative one
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFake(t, 3, 0).servesExec()
 			keys := keysApart(2)
 			for _, key := range keys {
@@ -76,7 +76,7 @@ func TestReadsPassPreparedTransactionWhileDisksAreFull(t *testing.T) {
 		{"aborted", "before decided", "1", "1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) { readPastPrepared(t, tc.stuck, tc.during, tc.after) })
+			synctest.Test(t, func(t *testing.T) { readPastPrepared(t, tc.stuck, tc.during, tc.after) })
 		})
 	}
 }
@@ -194,7 +194,7 @@ func backedUpValue(t *testing.T, f *fake, p int) string {
 }
 
 func TestReadOnlyRunKeepsExpiredKeysForEntriesInFlight(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0).servesExec()
 		f.client(0).do("SET k v PX 500")
 		room := make(chan struct{})
@@ -216,7 +216,7 @@ func TestReadOnlyRunKeepsExpiredKeysForEntriesInFlight(t *testing.T) {
 // A write of the key that a transaction has read is ordered after it. A later read must not be ordered before it.
 func TestFullDisksOfOnePartitionKeepTransactionsSerializable(t *testing.T) {
 	for mode := range 4 {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, k := newFakeWithLeases(t, 3, mode&1 != 0, mode&2 != 0)
 			f.nodes[0].log.SetDurable()
 			f.holdLog(0, time.Second)
@@ -235,7 +235,7 @@ func TestFullDisksOfOnePartitionKeepTransactionsSerializable(t *testing.T) {
 }
 
 func TestErrorsNameFullDisksThatPreventAnElection(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0).servesExec()
 		f.disksFull.Store(true)
 		f.orphan(0)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster/clock"
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -22,7 +21,7 @@ const receiptMemory = 128 << 20
 
 // withReceipts runs a test on one partition that node 0 leads. Afterwards, no replica may hold a reply.
 func withReceipts(t *testing.T, test func(*testing.T, *fake)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, time.Millisecond, 0)
 		for _, n := range f.nodes {
 			n.ks.SetMaxMemory(receiptMemory)

@@ -3,16 +3,15 @@ package shard_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // The leader commits a pop, and is replaced before its reply reaches the client's node.
 func TestAPoppedJobSurvivesTheLossOfItsReply(t *testing.T) {
 	job := strings.Repeat("j", 2000)
 	for _, queued := range []bool{true, false} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)
 			f.nodes[0].mute.Store(true)
 			if queued {
@@ -35,7 +34,7 @@ func TestAPoppedJobSurvivesTheLossOfItsReply(t *testing.T) {
 // If the retry were told to wait, nobody would load the key until the lease expires.
 func TestALeaseSurvivesTheLossOfItsReply(t *testing.T) {
 	for _, successor := range []int{1, 2} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 1, 0, 0)
 			f.nodes[0].mute.Store(true)
 			reply := make(chan string, 1)
@@ -53,7 +52,7 @@ func TestALeaseSurvivesTheLossOfItsReply(t *testing.T) {
 }
 
 func TestARetryNeverGetsAnIncompleteReply(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		long := strings.Repeat("j", 300_000)
 		f.client(0).do("RPUSH", "l", "a", long, "b", long, "c")

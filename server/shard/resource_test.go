@@ -3,9 +3,9 @@ package shard_test
 import (
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -26,7 +26,7 @@ func (r *countedResource) End(discarded bool) {
 
 // One transaction holds the resource and needs a higher partition, whose holder needs the resource.
 func TestTheHolderOfAResourceDoesNotWaitForAPartition(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0)
 		keys, r := keysAmong(2, 2), &countedResource{lock: make(chan struct{}, 1)}
 		began := time.Now()

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/clock"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
 
@@ -70,7 +70,7 @@ func checkExpiry(t *testing.T, f *fake, key string) {
 }
 
 func TestAPartitionInTheFutureIsRepairedOnceClocksAreChecked(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		c, tag := f.client(0), "{"+keys[0]+"}"
 		c.do("SET", tag+"expired", "v", "EX", "3600")
@@ -104,7 +104,7 @@ func TestAPartitionInTheFutureIsRepairedOnceClocksAreChecked(t *testing.T) {
 }
 
 func TestTransactionsDoNotSpreadAFutureTime(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		f.client(0).do("SET", keys[1], "v", "EX", "1800")
 		f.pushIntoFuture(0, day)
@@ -118,7 +118,7 @@ func TestTransactionsDoNotSpreadAFutureTime(t *testing.T) {
 }
 
 func TestKeysKeepTheirTTLsWhileClocksStepBackAndReturn(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newTimed(t)
 		var stop atomic.Bool
 		var load sync.WaitGroup
@@ -162,7 +162,7 @@ func TestKeysKeepTheirTTLsWhileClocksStepBackAndReturn(t *testing.T) {
 }
 
 func TestBlockedCallsTimeOutAcrossABackwardStep(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newTimed(t)
 		var step sync.WaitGroup
 		step.Go(func() { f.stepClocks(-time.Hour) })
@@ -176,7 +176,7 @@ func TestBlockedCallsTimeOutAcrossABackwardStep(t *testing.T) {
 }
 
 func TestAnIdlePartitionKeepsItsTimeIfTheLeaderChangesDuringAStep(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newTimed(t)
 		f.client(0).do("SET", keys[0], "v", "EX", "1800")
 		time.Sleep(10 * time.Minute) // the last entry is older than the step is large
@@ -191,7 +191,7 @@ func TestAnIdlePartitionKeepsItsTimeIfTheLeaderChangesDuringAStep(t *testing.T) 
 
 func TestRenameKeepsTheTTLWhileOnlyOnePartitionIsRetimed(t *testing.T) {
 	for _, c := range []struct{ late, from, to int }{{0, 0, 1}, {0, 1, 0}, {1, 0, 1}, {1, 1, 0}} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, keys := newTimed(t)
 			f.move(1, 1)
 			f.client(0).do("SET", keys[c.from], "v", "EX", "600")

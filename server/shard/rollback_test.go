@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -77,7 +77,7 @@ func loseLeaders(t *testing.T, parts int) {
 // TestSpeculativeExecutionDuringASnapshot: who asks for the copy may be needed to
 // commit the very entry that was speculated. The copy is of what was committed.
 func TestSpeculativeExecutionDuringASnapshot(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 1, 100*time.Millisecond)
 		c := f.client(0)
 		if got := c.do("SADD bag a b c"); got != ":3" {
@@ -117,7 +117,7 @@ func TestSpeculativeExecutionDuringASnapshot(t *testing.T) {
 // TestAnUncommittedSwapDBIsRolledBack: a transaction exchanges databases and writes into
 // them while its leader is replaced, and leads again. Each counts once, on all replicas.
 func TestAnUncommittedSwapDBIsRolledBack(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 5*time.Millisecond, 0)
 		in := func(node, db int, line string) string {
 			c := f.client(node)

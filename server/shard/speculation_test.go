@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -20,7 +19,7 @@ import (
 
 // afar runs a test on three nodes with one partition. The first leads it, and knows that the others are far away.
 func afar(t *testing.T, test func(t *testing.T, f *fake, leader *node)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, roundTrip, 0)
 		f.nodes[0].script("SET old 1")
 		test(t, f, f.nodes[0])

@@ -5,10 +5,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/multikey"
@@ -62,7 +62,7 @@ func TestSplitReadsSeeWholeTransactions(t *testing.T) {
 	k := keysAmong(2, 2)
 	both := " " + k[0] + " " + k[1]
 	for read, want := range map[string]string{"EXISTS" + both: ":1", "TOUCH" + both: ":1", "DBSIZE": ":1", "KEYS *": "*1"} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 			f.client(0).do("SET", k[0], "x")
 			defer f.audit(t, read, func(got string) bool { return strings.HasPrefix(got, want) })()
@@ -87,7 +87,7 @@ func TestOtherMultiKeyReadsAreTransactions(t *testing.T) {
 }
 
 func TestRepeatedReadKeepsPipelineOrder(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		k := keysAmong(2, 2)
 		c := f.client(0)
@@ -129,7 +129,7 @@ func (f *fake) delayStep(step string, delay time.Duration) {
 
 func TestHeldPartitionIsNotReportedAsDown(t *testing.T) {
 	for _, step := range []string{"before decided", "before finished"} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 			k := keysAmong(2, 2)
 			f.delayStep(step, 10*time.Second)
@@ -153,7 +153,7 @@ func TestHeldPartitionIsNotReportedAsDown(t *testing.T) {
 }
 
 func TestUnrelatedReadsPassALongTransaction(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		f.busy.Store(int64(time.Second))
 		k := keysAmong(2, 2)
@@ -179,7 +179,7 @@ func TestUnrelatedReadsPassALongTransaction(t *testing.T) {
 }
 
 func TestSubscriberSeesWritesThatFollowTheMessage(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		k := keysAmong(2, 2)
 		f.delayStep("calls", 100*time.Millisecond)
@@ -199,7 +199,7 @@ func TestSubscriberSeesWritesThatFollowTheMessage(t *testing.T) {
 }
 
 func TestMessagesFollowTheOrderOfTransactions(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		k := keysAmong(2, 2)
 		first, second := "{"+k[0]+"}first", "{"+k[0]+"}second"

@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -66,7 +65,7 @@ func TestNothingOfATransactionCutShortCounts(t *testing.T) {
 // TestALongTransactionKeepsNobodyWaiting: writes, reads and transactions are answered BUSY
 // once it has taken too long, and none of them was run.
 func TestALongTransactionKeepsNobodyWaiting(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		f.busy.Store(int64(time.Second))
 		f.client(0).do("SET k v")
@@ -110,7 +109,7 @@ func TestALongTransactionKeepsNobodyWaiting(t *testing.T) {
 // TestABlockedClientIsNotAnsweredBusy: it waits when a long transaction begins, and its node asks
 // the leader again meanwhile, since the call is not answered in time.
 func TestABlockedClientIsNotAnsweredBusy(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		f.busy.Store(int64(time.Second))
 		f.answers.Store(int64(10 * time.Second))
@@ -135,7 +134,7 @@ func TestABlockedClientIsNotAnsweredBusy(t *testing.T) {
 // TestATransactionIsNotRefusedBecauseOfItself: its node took the leader for dead while it ran, and
 // asks again. The partition is busy with the first attempt, whose reply is the transaction's.
 func TestATransactionIsNotRefusedBecauseOfItself(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		f.busy.Store(int64(time.Second))
 		leave := make(chan struct{})
@@ -171,7 +170,7 @@ func TestATransactionIsNotRefusedBecauseOfItself(t *testing.T) {
 // TestAGuardedTransactionThatWasRunIsNotCalledBroken: its leader died before it answered, and
 // the next one is asked.
 func TestAGuardedTransactionThatWasRunIsNotCalledBroken(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, time.Millisecond, 0)
 		f.client(0).do("SET n 1")
 		guard, err := f.nodes[0].log.Watch(f.nodes[0].ks.View(), time.Now().UnixMilli(), []byte("n"))

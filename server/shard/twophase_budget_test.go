@@ -3,14 +3,14 @@ package shard_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
 
 func TestLocalCallsShareTheBudgetOfTheirTransaction(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		n, element := f.nodes[0], strings.Repeat("x", 100<<10)
 		f.client(0).do("RPUSH", keys[1], element, element, element)
@@ -35,7 +35,7 @@ func TestLocalCallsShareTheBudgetOfTheirTransaction(t *testing.T) {
 }
 
 func TestLocalCallsSendLargeStringsWithoutACopy(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 1 << 20
 		f, keys := newOneLeader(t)
 		f.client(0).do("SET", keys[1], strings.Repeat("x", size))

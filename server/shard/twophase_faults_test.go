@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/layout"
@@ -27,9 +28,9 @@ func TestALeaderIsLostAtEachStep(t *testing.T) {
 				continue // it is an entry
 			}
 			t.Run(step+"/"+fault, func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) { loseAt(t, step, fault, false) })
+				synctest.Test(t, func(t *testing.T) { loseAt(t, step, fault, false) })
 				if step != "calls" && step != "prepare" { // the first message has them
-					suite.Virtual(t, func(t *testing.T) { loseAt(t, step, fault, true) })
+					synctest.Test(t, func(t *testing.T) { loseAt(t, step, fault, true) })
 				}
 			})
 		}
@@ -109,7 +110,7 @@ func loseAt(t *testing.T, step, fault string, ahead bool) {
 // TestNobodyWaitsForeverForAHome: it is gone when another partition has prepared. That answers in time, and goes on
 // when the home has a leader again.
 func TestNobodyWaitsForeverForAHome(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		keys := keysAmong(2, 2)
 		f.exec(1, "SET "+keys[0]+" old", "SET "+keys[1]+" old")
@@ -139,7 +140,7 @@ func TestNobodyWaitsForeverForAHome(t *testing.T) {
 
 // Partition 2 stays locked while the home of its transaction is gone. Later transactions must not lock partition 0 while they wait for it.
 func TestALostHomeDoesNotStallOtherPartitions(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 4, time.Millisecond, 0).servesExec()
 		keys := keysAmong(3, 4)
 		var gone atomic.Bool
@@ -178,7 +179,7 @@ func TestALostHomeDoesNotStallOtherPartitions(t *testing.T) {
 // TestFollowersKnowOfUndecidedTransactions: one is acknowledged when its home has committed it. A read of bounded
 // age must not miss it, where another partition's leader has not heard of that yet.
 func TestFollowersKnowOfUndecidedTransactions(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		keys := keysAmong(2, 2)
 		f.exec(0, "SET "+keys[0]+" old", "SET "+keys[1]+" old")

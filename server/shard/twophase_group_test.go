@@ -5,15 +5,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // TestTransactionsRunTogether: while some are under way others gather, whatever their partitions, and then share the entries. They
 // take no partition in vain, though the others finish those before for 5 ms.
 func TestTransactionsRunTogether(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 8, 5*time.Millisecond, 0).servesExec()
 		f.ahead.Store(true)
 		var entries, aborts atomic.Int32
@@ -48,7 +47,7 @@ func TestTransactionsTogetherCountOnce(t *testing.T) {
 				continue // it is an entry
 			}
 			t.Run(step+"/"+fault, func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) { loseTogether(t, step, fault) })
+				synctest.Test(t, func(t *testing.T) { loseTogether(t, step, fault) })
 			})
 		}
 	}

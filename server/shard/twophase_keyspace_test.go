@@ -8,9 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -32,7 +32,7 @@ func TestKeyspaceWritesApplyOnceAcrossLeaderChanges(t *testing.T) {
 		for _, step := range []string{"calls", "prepare", "prepared", "before decided", "decided", "before finished"} {
 			for p := range 2 {
 				t.Run(fmt.Sprint(write, "/", step, "/", p), func(t *testing.T) {
-					suite.Virtual(t, func(t *testing.T) { changeLeaderDuring(t, write, step, p) })
+					synctest.Test(t, func(t *testing.T) { changeLeaderDuring(t, write, step, p) })
 				})
 			}
 		}
@@ -64,7 +64,7 @@ func changeLeaderDuring(t *testing.T, write, step string, p int) {
 }
 
 func TestAbortedKeyspaceWritesRestoreLargePartitions(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		c, value := f.client(0), strings.Repeat("v", 20<<10)
 		for i := range 64 {
@@ -100,7 +100,7 @@ func TestAbortedKeyspaceWritesRestoreLargePartitions(t *testing.T) {
 }
 
 func TestRetriedTransactionDoesNotBreakItsOwnGuards(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, time.Millisecond).servesExec()
 		k, b := keysApart(parts), engine.Batch{Out: new(protocol.Writer)}
 		for _, key := range k[:2] {
@@ -121,7 +121,7 @@ func TestRetriedTransactionDoesNotBreakItsOwnGuards(t *testing.T) {
 }
 
 func TestConcurrentFlushesAreIsolated(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFake(t, 3, time.Millisecond).servesExec()
 		k := keysApart(parts)
 		f.exec(0, "MSET a 1 b 1")
@@ -142,7 +142,7 @@ func TestConcurrentFlushesAreIsolated(t *testing.T) {
 }
 
 func TestDeletesOfListedKeysShareAMessage(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		tag := "{" + keysAmong(2, 2)[1] + "}"
 		for _, list := range []string{"KEYS *", "SCAN 0"} {
@@ -175,7 +175,7 @@ func TestDeletesOfListedKeysShareAMessage(t *testing.T) {
 }
 
 func TestWriteLimitOfAParticipantRollsBackAFlush(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0).servesExec()
 		k := keysAmong(2, 2)
 		f.exec(0, "SET "+k[0]+" old", "SET "+k[1]+" old")
@@ -194,7 +194,7 @@ func TestWriteLimitOfAParticipantRollsBackAFlush(t *testing.T) {
 }
 
 func TestMessageIsPublishedAfterEarlierDeletes(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 2, time.Millisecond, 0)
 		k, home := keysAmong(2, 2), f.leader(0)
 		f.client(0).do("SET", k[1], "v")

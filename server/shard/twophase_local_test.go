@@ -7,9 +7,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -47,7 +47,7 @@ func countEntries(f *fake) *atomic.Int32 {
 }
 
 func TestUnplannedLocalTransactionsShareEntries(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		entries := countEntries(f)
 		if done := increase(t, f, keys, 30, 4); int(entries.Load()) > done {
@@ -62,7 +62,7 @@ func TestLocalGroupsCommitOnceWhenLeadersChange(t *testing.T) {
 		for i := range 4 {
 			p, notice := i%2, time.Duration(i/2)*time.Second
 			t.Run(fmt.Sprint(step, "/partition ", p, "/noticed after ", notice), func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					f, keys := newOneLeader(t)
 					var seen atomic.Int32
 					strike := func(at string) bool {
@@ -83,7 +83,7 @@ func TestLocalGroupsCommitOnceWhenLeadersChange(t *testing.T) {
 }
 
 func TestLocalTransactionRestartsAfterLeaderChangeBetweenCalls(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		n, runs := f.nodes[0], 0
 		b := &engine.Batch{DB: n.ks.View(), Out: new(protocol.Writer), Keys: [][]byte{[]byte(keys[0]), []byte(keys[1])}}
@@ -108,7 +108,7 @@ func TestLocalTransactionRestartsAfterLeaderChangeBetweenCalls(t *testing.T) {
 }
 
 func TestGroupedTransactionsDoNotRunInThePast(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		var all sync.WaitGroup
 		for i := range 40 {
@@ -129,7 +129,7 @@ func TestGroupedTransactionsDoNotRunInThePast(t *testing.T) {
 
 // The fake cluster cannot copy values between partitions, so SINTER succeeds only in place.
 func TestLocalReadsUseOperandsInPlaceAndLogNothing(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		f.client(0).do("SADD", keys[1], "a", "b")
 		f.client(0).do("SADD", keys[2], "b", "c")
@@ -141,7 +141,7 @@ func TestLocalReadsUseOperandsInPlaceAndLogNothing(t *testing.T) {
 }
 
 func TestReadLocalSeesOnlyCommittedData(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		check := func(when, want string) {
 			b := &engine.Batch{DB: f.nodes[0].ks.View(), Out: new(protocol.Writer)}
@@ -166,7 +166,7 @@ func TestReadLocalSeesOnlyCommittedData(t *testing.T) {
 }
 
 func TestABrokenGuardFailsOnlyItsOwnTransactionOfAGroup(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const keysWatched = 12
 		f, keys := newOneLeader(t)
 		n, entries, batches := f.nodes[0], countEntries(f), make([]engine.Batch, 2*keysWatched)
@@ -195,7 +195,7 @@ func TestABrokenGuardFailsOnlyItsOwnTransactionOfAGroup(t *testing.T) {
 }
 
 func TestALazyTransactionDoesNotWaitForPartitionsThatItDoesNotReach(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		n, began := f.nodes[0], time.Now()
 		if !n.log.TryLock(1, 2, 0) {

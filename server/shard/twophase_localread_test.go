@@ -2,13 +2,12 @@ package shard_test
 
 import (
 	"testing"
-
-	"github.com/cachedserver/cached/internal/test/suite"
+	"testing/synctest"
 )
 
 // The fake cluster cannot copy values between partitions, so PFCOUNT succeeds only in place.
 func TestPFCountUsesLocalOperandsInPlace(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, keys := newOneLeader(t)
 		f.client(0).do("PFADD", keys[1], "a", "b")
 		f.client(0).do("PFADD", keys[2], "b", "c")

@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // A transaction reads a counter in its last partition and writes a key in its home. The last partition is
@@ -15,7 +14,7 @@ import (
 func TestWriteAfterEarlyUnlockIsOrderedAfterTheWholeTransaction(t *testing.T) {
 	for name, transactions := range map[string]int{"single": 1, "grouped": 5} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f, tags := newFakeWithSlowParticipant(t)
 				var all sync.WaitGroup
 				for i := range transactions {
@@ -46,7 +45,7 @@ func checkEarlyUnlock(t *testing.T, f *fake, key, counter string) {
 }
 
 func TestPlannedTransactionAdmitsReadsOfKeysThatItDoesNotWrite(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, tags := newFakeWithSlowParticipant(t)
 		reply := make(chan string, 1)
 		go func() { reply <- f.exec(0, "GET "+tags[1], "GET "+tags[0]+"read", "SET "+tags[0]+"written 1") }()
@@ -63,7 +62,7 @@ func TestPlannedTransactionAdmitsReadsOfKeysThatItDoesNotWrite(t *testing.T) {
 
 // A read that passes a transaction is ordered before it, so it must not miss a key that the transaction finds.
 func TestAReadOfAKeyThatExpiresDuringATransactionWaitsForIt(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, tags := newFakeWithSlowParticipant(t)
 		brief, lasting := tags[0]+"brief", tags[0]+"lasting"
 		f.client(0).do("SET", lasting, "v", "EX", "60")

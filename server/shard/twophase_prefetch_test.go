@@ -4,9 +4,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -34,7 +34,7 @@ func TestPrefetchedReadsSaveMessagesAndStayCorrect(t *testing.T) {
 		{"wrong copy found by the prepare", "STRLEN", "GET", "$1 7", 3, 2},
 		{"wrong copy found by a call", "STRLEN", "GET INCR", "$1 7 :8", 4, 2},
 	} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, keys := newFakeOf(t, 3, 2, time.Millisecond, 0), keysAmong(2, 2)
 			f.client(0).do("SET", keys[1], "7")
 			var messages, runs atomic.Int32

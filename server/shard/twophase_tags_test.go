@@ -4,14 +4,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestRenamedValueIsValidUntilTheNextInvalidation(t *testing.T) {
 	for _, size := range []int{1, transferWrite * 3 / 4} { // copied, and staged
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newTransferFake(t)
 			c := f.client(0)
 			expect := func(when, want string) {

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/command"
@@ -161,7 +161,7 @@ func TestWatchSpansPartitions(t *testing.T) {
 
 // TestTransfersKeepTheirSum: money goes from partition to partition while leaders change, and
 // nobody ever sees any missing.
-func TestTransfersKeepTheirSum(t *testing.T) { suite.Virtual(t, transferSums) }
+func TestTransfersKeepTheirSum(t *testing.T) { synctest.Test(t, transferSums) }
 
 func transferSums(t *testing.T) {
 	f := newFake(t, 3, time.Millisecond).servesExec()
@@ -207,7 +207,7 @@ func transferSums(t *testing.T) {
 
 // TestTransactionsFindTheirKeys: they name none, or not all, and lock partitions as they come to
 // them, in any order.
-func TestTransactionsFindTheirKeys(t *testing.T) { suite.Virtual(t, findKeys) }
+func TestTransactionsFindTheirKeys(t *testing.T) { synctest.Test(t, findKeys) }
 
 func findKeys(t *testing.T) {
 	f := newFake(t, 3, time.Millisecond).servesExec()

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -210,7 +211,7 @@ func (f *transferFake) atPiece(nth int, do func()) {
 func TestLargeValuesOfEveryTypeAreTransferredInPieces(t *testing.T) {
 	for name, k := range largeKinds {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newTransferFake(t)
 				f.build(f.src, k)
 				f.both(f.src, 0, "PEXPIREAT $k 9000000000000")
@@ -229,7 +230,7 @@ func TestLargeValuesOfEveryTypeAreTransferredInPieces(t *testing.T) {
 func TestWritesDuringATransferAreCarriedOver(t *testing.T) {
 	for name, k := range largeKinds {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newTransferFake(t)
 				f.build(f.src, k)
 				f.atPiece(2, func() { // the destination's log waits, and the source is not locked
@@ -246,7 +247,7 @@ func TestWritesDuringATransferAreCarriedOver(t *testing.T) {
 }
 
 func TestOneTransactionRotatesLargeValues(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newTransferFake(t), largeKinds["hash"]
 		old := "{" + f.src + "}old"
 		f.build(f.src, k)
@@ -261,7 +262,7 @@ func TestOneTransactionRotatesLargeValues(t *testing.T) {
 }
 
 func TestAnImpossibleTransferAbortsItsTransaction(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newTransferFake(t), largeKinds["list"]
 		tmp := "{" + f.src + "}tmp"
 		f.build(f.src, k)
@@ -277,7 +278,7 @@ func TestAnImpossibleTransferAbortsItsTransaction(t *testing.T) {
 
 func TestATransferFollowsAReplacedOrDeletedSource(t *testing.T) {
 	for _, replace := range []string{"DEL $k", "RENAME {$k}other $k", "SET $k small"} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f, k := newTransferFake(t), largeKinds["set"]
 			f.build(f.src, k)
 			f.build("{"+f.src+"}other", k)
@@ -292,7 +293,7 @@ func TestATransferFollowsAReplacedOrDeletedSource(t *testing.T) {
 func TestWatchCoversATransfer(t *testing.T) {
 	for _, disturbed := range []bool{false, true} {
 		for _, oneLeader := range []bool{false, true} {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f, k := newTransferFake(t), largeKinds["list"]
 				if oneLeader {
 					f.move(1, 0)
@@ -323,7 +324,7 @@ func TestWatchCoversATransfer(t *testing.T) {
 }
 
 func TestConcurrentTransfersOnOneLeader(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newTransferFake(t), largeKinds["string"]
 		f.move(1, 0) // so that the transactions are grouped
 		var keys []string
@@ -353,8 +354,8 @@ func TestALargeRenameIsAtomicWhenALeaderFails(t *testing.T) {
 			}
 			t.Run(step+"/"+fault, func(t *testing.T) {
 				for _, kind := range []string{"string", "zset"} {
-					suite.Virtual(t, func(t *testing.T) { failRenameAt(t, largeKinds[kind], step, fault, false) })
-					suite.Virtual(t, func(t *testing.T) { failRenameAt(t, largeKinds[kind], step, fault, true) })
+					synctest.Test(t, func(t *testing.T) { failRenameAt(t, largeKinds[kind], step, fault, false) })
+					synctest.Test(t, func(t *testing.T) { failRenameAt(t, largeKinds[kind], step, fault, true) })
 				}
 			})
 		}
@@ -407,7 +408,7 @@ func failRenameAt(t *testing.T, k largeKind, step, fault string, toHome bool) {
 }
 
 func TestAnAbandonedTransferIsInvisibleAndExpires(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newTransferFake(t), largeKinds["zset"]
 		f.build(f.src, k)
 		piece := f.nodes[0].log.Transfer("~PIECE", f.src, "name", "0", "10000").Elems[1].Str
@@ -427,7 +428,7 @@ func TestAnAbandonedTransferIsInvisibleAndExpires(t *testing.T) {
 }
 
 func TestAFeedReceivesATransferredValueAsOneRestore(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newTransferFake(t)
 		f.build(f.dst, largeKinds["list"])
 		s := subscribe(t, f.leader(0))
@@ -442,7 +443,7 @@ func TestAFeedReceivesATransferredValueAsOneRestore(t *testing.T) {
 }
 
 func TestATransferredStringKeepsItsTags(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, text := newTransferFake(t), strings.Repeat("v", transferWrite*3/4)
 		c := f.client(0)
 		if got := c.do("LEASEFILL", f.src, "*", "VALUE", text, "TAGS", "1", "tag"); strings.HasPrefix(got, "-") {

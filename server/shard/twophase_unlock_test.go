@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -31,7 +31,7 @@ func TestPartitionThatWasOnlyReadStaysLockedWhileFollowersRead(t *testing.T) {
 		for mode := range 4 {
 			local, planned := mode&1 != 0, mode&2 != 0
 			t.Run(fmt.Sprintf("%s/local=%t/planned=%t", test.name, local, planned), func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					f, k := newFakeWithLeases(t, test.leased, local, planned)
 					b := engine.Batch{Out: new(protocol.Writer)}
 					if n := f.nodes[0]; test.watch {
@@ -69,7 +69,7 @@ func TestPartitionThatWasOnlyReadStaysLockedWhileFollowersRead(t *testing.T) {
 }
 
 func TestReadOnlyTransactionLogsNothingWhileFollowersRead(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newFakeWithLeases(t, 0, false, true)
 		applied := &f.nodes[0].applied[2]
 		before := applied.Load()
@@ -100,7 +100,7 @@ func (f *fake) holdLog(p int, d time.Duration) {
 // Partition 2 unlocks early, and its write is ordered after the transaction. A read that begins after
 // that write must see the transaction, even if a resync has rolled back the run whose entry is in flight.
 func TestResyncDoesNotRevealValuesFromBeforeATransaction(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newFakeWithLeases(t, 3, false, true)
 		f.holdLog(0, time.Second)
 		done := make(chan string, 1)
@@ -125,7 +125,7 @@ func TestResyncDoesNotRevealValuesFromBeforeATransaction(t *testing.T) {
 }
 
 func TestPartitionThatWasOnlyReadStaysLockedWhileAnotherReadIsUncommitted(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f, k := newFakeWithLeases(t, 0, true, false)
 		began := time.Now()
 		f.holdLog(0, time.Second)

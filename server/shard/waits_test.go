@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
@@ -46,7 +45,7 @@ func gets(t *testing.T, reply chan string, want string) {
 // TestADeposedLeaderDoesNotSayThatAListIsEmpty: the time of a BLPOP is up when another node
 // leads, of which the old leader has not heard yet.
 func TestADeposedLeaderDoesNotSayThatAListIsEmpty(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		for _, node := range []int{0, 2} {
 			reply := f.pop(node, "l", "0.1")
@@ -72,7 +71,7 @@ func (f *fake) xread(node int, args string) chan string {
 func TestXReadSeesEntriesAddedDuringALeaderChange(t *testing.T) {
 	for _, node := range []int{0, 2} {
 		for _, streams := range []string{"s $", "missing s $ $", "$ s other 0 $ +"} {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newFakeOf(t, 3, 1, 0, 0)
 				f.client(0).do("XADD s 1-1 k old")
 				reply := f.xread(node, "BLOCK 0 STREAMS "+streams)
@@ -87,7 +86,7 @@ func TestXReadSeesEntriesAddedDuringALeaderChange(t *testing.T) {
 }
 
 func TestXReadWaitsForALeaderToResolveItsID(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		f.client(0).do("XADD s 1-1 k old")
 		f.orphan(0)
@@ -108,7 +107,7 @@ func TestXReadWaitsForALeaderToResolveItsID(t *testing.T) {
 
 // TestATimeoutGoesOnWithTheNextLeader and does not begin anew.
 func TestATimeoutGoesOnWithTheNextLeader(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		for _, node := range []int{0, 2} {
 			began := time.Now()
@@ -128,7 +127,7 @@ func TestATimeoutGoesOnWithTheNextLeader(t *testing.T) {
 // TestACallThatWaitsSinceItsLeaderWasDeposedGoesOn: leadership ends between the check before a run
 // and the moment at which the call is noted as one that waits.
 func TestACallThatWaitsSinceItsLeaderWasDeposedGoesOn(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		inside, leave := make(chan struct{}), make(chan struct{})
 		var all sync.WaitGroup
@@ -153,7 +152,7 @@ func TestACallThatWaitsSinceItsLeaderWasDeposedGoesOn(t *testing.T) {
 
 // TestNothingIsTakenForAClientThatHasGone: it went while no leader was known, who would have been told.
 func TestNothingIsTakenForAClientThatHasGone(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 3, 1, 0, 0)
 		// The repetitions let the race detector see a cancellation that arrives while the call is being parked.
 		for _, node := range slices.Repeat([]int{0, 2}, 100) {
@@ -184,7 +183,7 @@ func TestNothingIsTakenForAClientThatHasGone(t *testing.T) {
 // TestACallThatWaitsSeesWhatIsTakenBack: it came behind a transaction that had taken the last
 // element, and did not count.
 func TestACallThatWaitsSeesWhatIsTakenBack(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFakeOf(t, 2, 1, 0, 0)
 		f.client(0).do("RPUSH l x")
 		inside := make(chan struct{})

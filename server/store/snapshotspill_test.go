@@ -6,7 +6,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/reserve"
 )
 
@@ -63,7 +62,7 @@ func TestEachCopyReturnsUncompressedValues(t *testing.T) {
 }
 
 func TestSnapshotSpillsItsCopiesForProtectedWrites(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		sn, want := deleteDuringBackup(t)
 		before := sn.Copies()
 		sn.ks.YieldToProtectedWrites()
@@ -82,7 +81,7 @@ func TestSnapshotSpillsItsCopiesForProtectedWrites(t *testing.T) {
 
 func TestSnapshotThatCannotSpillIsAbortedUnlessItIsEssential(t *testing.T) {
 	for _, essential := range []bool{false, true} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			missing := filepath.Join(t.TempDir(), "missing")
 			ks, db, _ := opened(t, Options{Partitions: 1, TempDir: func() string { return missing }})
 			for id := range 2 * drainAt / 4000 {
@@ -112,7 +111,7 @@ func TestSnapshotThatCannotSpillIsAbortedUnlessItIsEssential(t *testing.T) {
 }
 
 func TestSnapshotOfTheCacheIsAbortedInsteadOfSpilled(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const keys = 2 * drainAt / 4000
 		dir := t.TempDir()
 		ks, db, _ := opened(t, Options{Partitions: 1, TempDir: func() string { return dir }})

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -17,7 +18,7 @@ import (
 // the snapshot needs a rollback.
 func TestAPartitionGoesOnWhenItsOnlyCurrentFollowerDiesDuringABackup(t *testing.T) {
 	dir := shm(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorldOf(t, 1, dir, 0, 1)
 		w.parts, w.durable, w.logBytes, w.nodes = 1, false, 128<<10, make([]*simulated, 3)
 		defer w.end()

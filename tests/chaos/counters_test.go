@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 )
@@ -19,7 +19,7 @@ func TestScriptsInFlightTogether(t *testing.T) {
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			dir := shm(t)
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newWorldOf(t, uint64(seed), dir, 0, 5)
 				w.chooseLeaderMode()
 				w.parts, w.databases, w.brief = 1, databases, true

@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
@@ -198,7 +199,7 @@ func (w *world) insist(i, p int, g *gaps, stop chan struct{}) {
 // inCalm plays three nodes on a good network, and looks at what was written at the end.
 func inCalm(t *testing.T, seed uint64, deadAfter time.Duration, f func(*world), configure ...func(*world)) {
 	dir := shm(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		table, err := command.NewTable(command.Data())
 		if err != nil {
 			t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -65,7 +66,7 @@ var cacheCases = []struct {
 func withLookAside(t *testing.T, c cacheCase, test func(t *testing.T, la *lookAside)) {
 	const seed = 1 // the bounds are statistical, so the requests are the same in every run
 	dir := shm(t)
-	suite.Virtual(t, func(t *testing.T) { test(t, startLookAside(t, c, seed, dir)) })
+	synctest.Test(t, func(t *testing.T) { test(t, startLookAside(t, c, seed, dir)) })
 }
 
 // checkSteadyState returns the percentage of the reads that followers served.

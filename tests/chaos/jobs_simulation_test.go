@@ -6,10 +6,10 @@ import (
 	"io"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/tests/internal/jobledger"
@@ -24,7 +24,7 @@ func TestSimulatedJobsSurviveNodeFailures(t *testing.T) {
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			dir := shm(t)
-			suite.Virtual(t, func(t *testing.T) { simulateJobs(t, uint64(seed), dir) })
+			synctest.Test(t, func(t *testing.T) { simulateJobs(t, uint64(seed), dir) })
 		})
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
@@ -45,7 +46,7 @@ func TestAWriteTakesARoundTrip(t *testing.T) {
 // timeWrites has clients write on the leaders of their keys, and returns how many round trips a write takes.
 func timeWrites(t *testing.T, way time.Duration, clients int, words string) (mean, p99 float64) {
 	dir := shm(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 1, dir)
 		w.net.Close()
 		w.net = sim.New(sim.Options{Seed: 1, MinDelay: way})

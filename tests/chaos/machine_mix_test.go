@@ -6,10 +6,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // setup is the configuration of a cluster whose machines fail.
@@ -110,7 +110,7 @@ func TestMachineFaults(t *testing.T) {
 		f := &machineFaults[seed%uint64(len(machineFaults))]
 		t.Run(fmt.Sprint("seed ", seed, " ", f.name), func(t *testing.T) {
 			dir := shm(t)
-			suite.Virtual(t, func(t *testing.T) { newWorldOf(t, seed, dir, 0, 3).playMachineFault(f, setupOf(seed)) })
+			synctest.Test(t, func(t *testing.T) { newWorldOf(t, seed, dir, 0, 3).playMachineFault(f, setupOf(seed)) })
 		})
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/verify"
 )
 
@@ -64,7 +64,7 @@ func TestShortHistoriesOverPartitions(t *testing.T) {
 // combined plays a seed with so many partitions, and reads everything at the end.
 func combined(t *testing.T, seed uint64, parts int, brief bool, play func(*world, *diary), configure ...func(*world)) (w *world, d *diary) {
 	dir := shm(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		loss, slowest := 0.005, 10
 		if parts > 1 { // most of the transactions go from node to node
 			loss = 0

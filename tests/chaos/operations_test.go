@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -136,7 +137,7 @@ type host struct {
 // withFleet starts and fills the cluster that a seed and adjust choose, and calls test while a client writes.
 func withFleet(t *testing.T, seed uint64, adjust, test func(*fleet)) {
 	dir := shm(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorldOf(t, seed, dir, 0, 1)
 		w.net.Set(sim.Options{Seed: seed})
 		f := &fleet{world: w, zoneCount: w.rnd.IntN(4), hosts: map[int]*host{}}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -122,7 +123,7 @@ func TestValuesOfMixedSizesSurviveFaults(t *testing.T) {
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			dir := shm(t)
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				w := newPageWorld(t, uint64(seed), dir)
 				defer w.end()
 				w.start()
@@ -143,7 +144,7 @@ func TestTrafficLeaksNoBuffers(t *testing.T) {
 	}
 	for seed := range uint64(4) {
 		dir := shm(t)
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			w := newPageWorld(t, seed, dir)
 			w.nodes = w.nodes[:3] // a replica that moves leaves its queued requests to the collector
 			defer w.end()

@@ -8,9 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // trial is one split or move under traffic. Its fields need no lock, because the seeded runtime
@@ -48,7 +47,7 @@ func (s splitScenario) play(t *testing.T, seed uint64, faults ...splitFault) (ev
 	x := &trial{due: faults, events: []map[string]int{{}, {}, {}, {}}}
 	dir, promise := shm(t), s.promise(faults)
 	var d *diary
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := newWorldOf(t, seed, dir, 0, 3)
 		w.nodes, w.auto, w.trial, w.databases, x.world = make([]*simulated, 3), true, x, databases, w
 		w.durable, w.everySecond = s.appendfsync != "", s.appendfsync == "everysec"

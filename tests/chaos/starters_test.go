@@ -3,6 +3,7 @@ package chaos
 import (
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -22,7 +23,7 @@ const soon = 20 * time.Millisecond
 func TestAStartedNodeKnowsTheLeaders(t *testing.T) {
 	suite.Long(t)
 	dir := shm(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		table, err := command.NewTable(command.Data())
 		if err != nil {
 			t.Fatal(err)

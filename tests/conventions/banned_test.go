@@ -169,14 +169,3 @@ func TestTestsSayThemselvesThatTheyAreLonger(t *testing.T) {
 		}
 	}
 }
-
-func TestVirtualTimeIsStartedBySuite(t *testing.T) {
-	for _, f := range sources(t, func(f file) bool { return !under(f.dir, "internal/test/suite") }) {
-		ast.Inspect(f.ast, func(n ast.Node) bool {
-			if sel, ok := n.(*ast.SelectorExpr); ok && types.ExprString(sel) == "synctest.Test" {
-				t.Errorf("%s: synctest.Test can crash under the race detector; use suite.Virtual", fset.Position(sel.Pos()))
-			}
-			return true
-		})
-	}
-}

@@ -7,20 +7,19 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"go.uber.org/goleak"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // world opens nodes a, b and c in a network, in virtual time.
 func world(t *testing.T, opts sim.Options, f func(*testing.T, *sim.Sim, map[string]*bus.Bus)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := sim.New(opts)
 		nodes := map[string]*bus.Bus{}
 		for _, name := range []string{"a", "b", "c"} {

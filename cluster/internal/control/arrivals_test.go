@@ -2,16 +2,16 @@ package control
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/internal/local"
 	"github.com/cachedserver/cached/cluster/internal/wire"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestNodeIsNotUnreachableForTheTimeBeforeItJoined(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := idleController(t, local.Options{})
 		c.LeadershipChanged(true)
 		c.addReport("restarted", &wire.Report{})
@@ -33,7 +33,7 @@ func TestNodeIsNotUnreachableForTheTimeBeforeItJoined(t *testing.T) {
 // TestNewControllerKnowsHowLongANodeIsSilent: the meta group's leader may change more often
 // than dead-after.
 func TestNewControllerKnowsHowLongANodeIsSilent(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := idleController(t, local.Options{})
 		book := c.peers.Book()
 		c.LeadershipChanged(true)

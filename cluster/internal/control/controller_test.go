@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
@@ -18,7 +19,6 @@ import (
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/cluster/wal"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // noReplicas has the hooks of a healthy node that hosts no partition.
@@ -90,7 +90,7 @@ func commit(t *testing.T, c *Controller, cmd meta.Command) {
 
 // The metadata group leads slightly before it reports that to the controller, which has no observations until then.
 func TestControllerPlansOnlyAfterItsTurnHasStarted(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, _ := leadingController(t)
 		self := c.peers.Record()
 		commit(t, c, meta.Command{Kind: meta.Join, Node: &self})
@@ -114,7 +114,7 @@ func TestControllerPlansOnlyAfterItsTurnHasStarted(t *testing.T) {
 }
 
 func TestControllerOrdersTheReportedLeaderToAddAMissingReplica(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, network := leadingController(t)
 		leader, err := network.Open(bus.Options{Self: "b", Incarnation: 1, ClusterName: c.options.Name, ClusterID: "cluster", Log: c.log})
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -22,7 +23,6 @@ import (
 	"github.com/cachedserver/cached/cluster/internal/watch"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // Peer is a node with its toy and its components.
@@ -221,7 +221,7 @@ var networks sync.Map // *testing.T: *sim.Sim
 func Virtual(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	t.Parallel()
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		net := sim.New(sim.Options{Seed: 1, MinDelay: 50 * time.Microsecond, MaxDelay: 200 * time.Microsecond})
 		networks.Store(t, net)
 		t.Cleanup(func() {

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/network"
 )
 
@@ -25,7 +25,7 @@ func TestShutdownDeadline(t *testing.T) {
 		"progress does not shorten drain-timeout": {drain: time.Hour, save: time.Minute, hangs: true, want: time.Hour + shutdownGrace},
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var log, stacks strings.Builder
 				var written atomic.Int64
 				c := closers{patience: tc.drain, progress: written.Load, drainProgress: noProgress, logger: slog.New(slog.NewTextHandler(&log, nil)), stacks: &stacks}
@@ -53,7 +53,7 @@ func TestShutdownDeadline(t *testing.T) {
 }
 
 func TestResyncProgressRestartsTheDrainTimeout(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var sent atomic.Int64
 		c := closers{patience: time.Minute, progress: noProgress, drainProgress: sent.Load, logger: slog.New(slog.DiscardHandler), stacks: new(strings.Builder)}
 		c.add("reply to clients", func(ctx context.Context) error {

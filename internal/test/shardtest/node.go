@@ -1,5 +1,5 @@
 // Package shardtest runs the packages of server/shard without a cluster. The test decides when an entry commits
-// or fails, and how a peer replies. It must run in suite.Virtual.
+// or fails, and how a peer replies. It must run in synctest.Test.
 package shardtest
 
 import (

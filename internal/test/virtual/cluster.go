@@ -1,4 +1,4 @@
-// Package virtual has the parts that servers need to run inside suite.Virtual: in-memory client
+// Package virtual has the parts that servers need to run inside synctest.Test: in-memory client
 // ports, and the settings of a node on a simulated bus. Files remain real.
 //
 // System tests use it through testcluster.RunVirtual. It does not import package server, so that
@@ -42,5 +42,5 @@ func Healthy(node *cluster.Node, replicas int) bool {
 	return ready && len(topology.Partitions) > 0
 }
 
-// AwaitTimeouts lets the calls between stopped nodes time out, because no goroutine may outlive suite.Virtual.
+// AwaitTimeouts lets the calls between stopped nodes time out, because no goroutine may outlive synctest.Test.
 func AwaitTimeouts() { time.Sleep(time.Minute) }

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // resource is a semaphore that records the weights that it grants.
@@ -49,7 +47,7 @@ func (r *resource) release(t *testing.T, weight int64, want ...int64) {
 }
 
 func TestAHeavyTicketHoldsUpLighterOnesUntilItEnds(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newResource(0)
 		tickets := r.request(9, 1, 8, 2)
 		tickets[2].WithTimeout(time.Second)
@@ -65,7 +63,7 @@ func TestAHeavyTicketHoldsUpLighterOnesUntilItEnds(t *testing.T) {
 }
 
 func TestAStandingQueueAlternatesAndServesDemotedTicketsLast(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newResource(time.Second)
 		tickets := r.request(1, 2, 3, 4, 5)
 		if !r.queue.Demote(tickets[0], 1) || r.queue.Demote(tickets[1], 1) {
@@ -77,7 +75,7 @@ func TestAStandingQueueAlternatesAndServesDemotedTicketsLast(t *testing.T) {
 }
 
 func TestABarrierStaysClosedAfterItsTimeout(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var b Barrier
 		ignore := func(State) {}
 		early := b.Wait(ignore)
@@ -93,7 +91,7 @@ func TestABarrierStaysClosedAfterItsTimeout(t *testing.T) {
 }
 
 func TestEveryTicketWakesOnce(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var b Barrier
 		var woken atomic.Int64
 		for range 1000 {

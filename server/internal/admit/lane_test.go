@@ -5,13 +5,10 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestOnlyRepliesOverfillALane(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const capacity = 10
 		for _, test := range []struct {
 			resource     Resource
@@ -37,7 +34,7 @@ func TestOnlyRepliesOverfillALane(t *testing.T) {
 }
 
 func TestATurnExpiresUnlessItHasEndedOrRestarted(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var (
 			mu      sync.Mutex
 			l       Lane[string]
@@ -45,8 +42,7 @@ func TestATurnExpiresUnlessItHasEndedOrRestarted(t *testing.T) {
 		)
 		l.Init(Reply, &mu, nil, func(holder string) { expired = append(expired, holder) })
 		afterHalfATurn := func(f func()) {
-			time.Sleep(Reply.Turn / 2)
-			synctest.Wait()
+			synctest.Sleep(Reply.Turn / 2)
 
 			mu.Lock()
 			defer mu.Unlock()

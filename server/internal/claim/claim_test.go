@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/config"
@@ -31,7 +31,7 @@ func TestScenarios(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Run(filepath.Base(file), func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) { runScenario(t, string(text)) })
+			synctest.Test(t, func(t *testing.T) { runScenario(t, string(text)) })
 		})
 	}
 }
@@ -162,7 +162,7 @@ func TestWritesCountTheirCopiesInACluster(t *testing.T) {
 }
 
 func TestRepliesOfDeferredWritesAreReservedApartFromTheRequest(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var c Claim
 		c.Init(newNode(t), network.Detached(0), idleSession{})
 

@@ -3,11 +3,11 @@ package clusteradmin
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestCommitRetriesOnlyChangesThatWereNotApplied(t *testing.T) {
@@ -23,7 +23,7 @@ func TestCommitRetriesOnlyChangesThatWereNotApplied(t *testing.T) {
 		{cluster.ErrUnknown, time.Millisecond, cluster.ErrUnknown},
 		{meta.ErrNoNode, time.Millisecond, meta.ErrNoNode},
 	} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			propose := func(_ meta.Command, done func(error)) {
 				if time.Since(start) < tc.lasts {
@@ -40,7 +40,7 @@ func TestCommitRetriesOnlyChangesThatWereNotApplied(t *testing.T) {
 }
 
 func TestCommitWithoutAReplyHasAnUnknownOutcome(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		if err := commit(func(meta.Command, func(error)) {}, meta.Command{}); !errors.Is(err, cluster.ErrUnknown) {
 			t.Errorf("got %v, want %v", err, cluster.ErrUnknown)
 		}

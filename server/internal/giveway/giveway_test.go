@@ -8,10 +8,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/placement"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
@@ -97,7 +97,7 @@ func (n *fakeNode) write() *store.DB {
 
 // withBlockedNode runs a test on a node whose writes are blocked, and that has an open snapshot.
 func withBlockedNode(t *testing.T, test func(*testing.T, *fakeNode, *store.Snapshot)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ks, err := store.Open(store.Options{Stripes: 1, Databases: 1, MaxMemory: 256 << 20, Policy: "allkeys-lru"})
 		if err != nil {
 			t.Fatal(err)

@@ -5,12 +5,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/admit"
 )
 
 func TestPublishersWaitUntilANoticeEndsOrExpires(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var c congestion
 		for _, end := range []func(){func() { c.serveCongested("a", nil, nil) }, func() { time.Sleep(noticeLifetime) }} {
 			c.serveCongested("a", []byte{1}, nil)

@@ -5,9 +5,9 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/servertest"
 	"github.com/cachedserver/cached/server/internal/session"
 )
@@ -52,7 +52,7 @@ func TestCancelledCallKeepsEarlierRepliesAndRunsNoLaterCommand(t *testing.T) {
 }
 
 func TestShutdownLetsAWorkerRecordItsLastJob(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, 1, "--save", "")
 		defer v.close()
 		other, worker := v.clients[0], newClient(t, v.ports[0].Dial())

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -21,7 +22,7 @@ func onThreeAndSixNodes(t *testing.T, test func(*faultyCluster)) {
 	for _, nodes := range []int{3, 6} {
 		for _, partitions := range []string{"auto", "16"} {
 			t.Run(fmt.Sprint(nodes, " nodes, partitions ", partitions), func(t *testing.T) {
-				suite.Virtual(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					g := startFaultyCluster(t, nodes, partitions)
 					defer g.close()
 					defer g.kill()
@@ -184,7 +185,7 @@ func TestJobIsPutBackIfItsPopHasAnUnknownOutcome(t *testing.T) {
 // The worker's connection has no buffer, so the node writes exactly the bytes that the worker reads.
 func TestUnreadJobsOfAnySizeArePutBackInOrder(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			v := startVirtual(t, nodes, "--save", "")
 			defer v.close()
 			producer := v.clients[0]
@@ -223,7 +224,7 @@ func TestUnreadJobsOfAnySizeArePutBackInOrder(t *testing.T) {
 // longer than any request waits. Half of the workers leave, and the others get an error.
 func TestPopInATransactionLosesNoJobAfterAnUnknownOutcome(t *testing.T) {
 	suite.Long(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startFaultyCluster(t, 3, "16")
 		defer g.close()
 		defer g.kill()
@@ -269,7 +270,7 @@ func TestPopInATransactionLosesNoJobAfterAnUnknownOutcome(t *testing.T) {
 // each stage of the repeated call.
 func TestDeferredPopTakesItsJobOnceAcrossAnOutage(t *testing.T) {
 	suite.Long(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startFaultyCluster(t, 3, "1")
 		defer g.close()
 		defer g.kill()
@@ -300,7 +301,7 @@ func TestDeferredPopTakesItsJobOnceAcrossAnOutage(t *testing.T) {
 // The worker does not read its reply, so the job is put back when the worker leaves.
 func TestJobThatIsPutBackSharesTheFateOfItsKey(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			v := startVirtual(t, nodes, "--save", "", "--partitions", "16", "--maxmemory-policy", "noeviction")
 			defer v.close()
 			admin := v.clients[0]

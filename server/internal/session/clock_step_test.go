@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -34,7 +35,7 @@ func TestForwardStepShortensNoNewTTLAndABriefOneExpiresNothing(t *testing.T) {
 	suite.Long(t)
 	for _, partitions := range []string{"standalone", "auto", "16"} {
 		t.Run(partitions, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				nodes, args := 1, []string{"--appendonly", "yes"}
 				if partitions != "standalone" {
 					nodes, args = 3, append(args, "--partitions", partitions)

@@ -5,15 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestLastingBacklogMovesOtherReplicasAway(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &faultyCluster{order: []int{0, 1, 2, 3, 4}, keys: strings.NewReplacer()}
 		g.virtualNodes = newVirtual(t, 5, "--partitions", "16", "--maxmemory", "4gb", "--colocate", "job:")
 		g.adjust = func(_ int, o *Options) {

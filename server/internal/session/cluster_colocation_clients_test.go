@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
@@ -14,7 +15,7 @@ import (
 
 func TestClusterPortAndCachesAcrossMove(t *testing.T) {
 	suite.Long(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startSplitCluster(t)
 		defer g.close()
 		defer g.kill()
@@ -42,7 +43,7 @@ func TestClusterPortAndCachesAcrossMove(t *testing.T) {
 
 func TestClusterPortWithRulesFromCreation(t *testing.T) {
 	suite.Long(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &splitCluster{faultyCluster: &faultyCluster{order: []int{0, 1, 2, 3}, keys: strings.NewReplacer()}}
 		g.virtualNodes = newVirtual(t, 4, "--partitions", "16", "--colocate", "*,!plain:")
 		g.network.Set(sim.Options{MinDelay: linkDelay})

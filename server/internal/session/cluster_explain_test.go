@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -19,7 +20,7 @@ type explainedKeys struct {
 
 func TestExplanationsSurviveSplitsAndMoves(t *testing.T) {
 	suite.Long(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &explainedKeys{startSplitCluster(t), map[string]string{}}
 		defer g.close()
 		defer g.kill()

@@ -3,6 +3,7 @@ package session_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -11,7 +12,7 @@ import (
 // TestClientsCarryOnAcrossMove runs cases of a split while their keys move from 16 partitions to the last one.
 func TestClientsCarryOnAcrossMove(t *testing.T) {
 	suite.Long(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startSplitCluster(t)
 		defer g.close()
 		defer g.kill()

@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestMoveIsRefusedUntilItFitsTheQuota(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &faultyCluster{order: []int{0, 1, 2}, keys: strings.NewReplacer()}
 		g.virtualNodes = newVirtual(t, 3, "--partitions", "16", "--maxmemory", "4gb")
 		g.start()

@@ -5,16 +5,16 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestKeysKeepTheirStateAcrossAMove(t *testing.T) {
 	for partitions, nodes := range map[string]int{"auto": 3, "16": 4} {
 		t.Run(partitions, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := &splitCluster{faultyCluster: &faultyCluster{order: []int{0, 1, 2, 3}[:nodes], keys: strings.NewReplacer()}}
 				g.virtualNodes = newVirtual(t, nodes, "--partitions", partitions, "--maxmemory", "4gb", "--notify-keyspace-events", "Kxh")
 				g.network.Set(sim.Options{MinDelay: linkDelay})

@@ -3,13 +3,12 @@ package session_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestClusterAnswersAsOneServer(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startFaultyCluster(t, 3, "auto")
 		defer g.close()
 		defer g.kill()

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -28,7 +29,7 @@ func (unservedClient) Wake(bool) <-chan struct{} {
 }
 
 func TestQueuedPopMakesAnAttemptBeforeItTimesOut(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, 2)
 		defer v.close()
 		srv, c := v.servers[0], v.clients[0]

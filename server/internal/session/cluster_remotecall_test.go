@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
 func TestForwardedScriptNamesItsClient(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var log logBuffer
 		v := newVirtual(t, 3, "--partitions", "auto", "--audit-log", "yes")
 		v.adjust = func(_ int, o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }

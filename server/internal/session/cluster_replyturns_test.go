@@ -4,9 +4,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/internal/servertest"
 	"github.com/cachedserver/cached/server/internal/session"
@@ -14,7 +14,7 @@ import (
 
 func TestClusterWriteWaitsForATurnBeforeItTakesEffect(t *testing.T) {
 	for _, partitions := range []string{"1", "16"} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			v := startVirtual(t, 2, "--maxmemory", "128mb", "--partitions", partitions)
 			defer v.close()
 			long := strings.Repeat("x", 200_000)

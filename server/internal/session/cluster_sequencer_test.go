@@ -6,17 +6,17 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/meta"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // withSequencer runs a test on three nodes, of which node 0 orders the messages.
 func withSequencer(t *testing.T, test func(*faultyCluster)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &faultyCluster{keys: strings.NewReplacer(), order: []int{0, 1, 2}}
 		g.virtualNodes = newVirtual(t, 3, "--maxmemory", "32mb")
 		g.network.Set(sim.Options{MinDelay: linkDelay})
@@ -178,7 +178,7 @@ func TestDirectMessagesDoNotPileUpBehindAStalledSequencer(t *testing.T) {
 }
 
 func TestClusterWithThePreviousProtocolSendsDirectlyAndRefusesSelect(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &faultyCluster{keys: strings.NewReplacer(), order: []int{0, 1, 2}}
 		g.virtualNodes = newVirtual(t, 3)
 		g.network.Set(sim.Options{MinDelay: linkDelay})

@@ -4,16 +4,16 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/placement"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // withGrowingCluster runs a test on one node with one replica, and shortens the split delay to 10 s.
 func withGrowingCluster(t *testing.T, test func(t *testing.T, g *faultyCluster, addSpare func())) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &faultyCluster{order: []int{0, 1}, keys: strings.NewReplacer()}
 		g.virtualNodes = newVirtual(t, 2, "--partitions", "auto", "--replicas", "1", "--maxmemory", "4gb", "--appendonly", "yes", "--cluster-write-timeout", "2")
 		g.adjust = func(_ int, o *Options) {

@@ -8,12 +8,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	sdk "github.com/cachedserver/cached/client"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/internal/servertest"
 )
@@ -27,7 +27,7 @@ type splitCluster struct {
 type splitCase func(g *splitCluster, node int) (check func())
 
 func TestClientsCarryOnAcrossSplit(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startSplitCluster(t)
 		defer g.close()
 		defer g.kill()

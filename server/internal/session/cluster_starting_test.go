@@ -3,10 +3,10 @@ package session_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/peer"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
@@ -25,7 +25,7 @@ func TestAStartingClusterNodeIsNeverCalledStandalone(t *testing.T) {
 }
 
 func TestEarlyCommandsNeedNoPartitions(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := newVirtual(t, 2)
 		v.startNode(1) // the node that it joins never starts
 		v.servers, v.clients = v.servers[1:], v.clients[1:]

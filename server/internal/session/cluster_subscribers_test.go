@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -25,7 +26,7 @@ func TestSubscribersGetEveryMessageOrAreDisconnected(t *testing.T) {
 			if c.nodes > 3 || c.strictOrder == "no" {
 				suite.Long(t)
 			}
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := &faultyCluster{keys: strings.NewReplacer()}
 				g.virtualNodes = newVirtual(t, c.nodes, "--partitions", c.partitions, "--cluster-write-timeout", "2", "--strict-order", c.strictOrder,
 					"--notify-keyspace-events", "E$", "--maxmemory", "256mb", "--leaders-follow-traffic", "no")

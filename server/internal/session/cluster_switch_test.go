@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/layout"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // These tests change the kind of database 1, and split both kinds. Database 0 must keep its keys throughout.
@@ -72,7 +72,7 @@ func (g *faultyCluster) changeLayout(command string) {
 func TestSwitchEmptiesOnlyItsDatabase(t *testing.T) {
 	for _, partitions := range []string{"auto", "1", "16"} {
 		t.Run(partitions, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := startKindCluster(t, partitions)
 				defer g.close()
 				defer g.kill()
@@ -128,7 +128,7 @@ func TestSwitchSurvivesAPowerCutAtEachStep(t *testing.T) {
 	}
 	for _, split := range []bool{false, true} {
 		t.Run(fmt.Sprint("split ", split), func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := startKindCluster(t, "auto")
 				defer g.close()
 				defer g.kill()
@@ -169,7 +169,7 @@ func TestSwitchSurvivesAPowerCutAtEachStep(t *testing.T) {
 func TestKindsSplitSeparatelyAndKeepTheirKeys(t *testing.T) {
 	for _, order := range [][]layout.Kind{{layout.Cache, layout.Durable}, {layout.Durable, layout.Cache}} {
 		t.Run(order[0].String()+" first", func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := startKindCluster(t, "auto", "--evict-db", "1")
 				defer g.close()
 				defer g.kill()
@@ -214,7 +214,7 @@ func TestKindsSplitSeparatelyAndKeepTheirKeys(t *testing.T) {
 
 // A power cut right after the commit makes each node replay the parent and split it again.
 func TestInterruptedDurableSplitFinishesBesideACache(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startKindCluster(t, "auto", "--evict-db", "1")
 		defer g.close()
 		defer g.kill()
@@ -241,7 +241,7 @@ func TestCacheKeepsItsKeysIfItsLeaderCrashesDuringASplit(t *testing.T) {
 		},
 	} {
 		t.Run(step, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := startKindCluster(t, "auto", "--evict-db", "1")
 				defer g.close()
 				defer g.kill()

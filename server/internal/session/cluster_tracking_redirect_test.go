@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 )
 
 func TestTrackingRedirectsToAnotherNode(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := &faultyCluster{keys: strings.NewReplacer()}
 		g.virtualNodes = newVirtual(t, 3, "--partitions", "auto", "--leaders-follow-traffic", "no")
 		g.network.Set(sim.Options{MinDelay: linkDelay})

@@ -150,7 +150,7 @@ func (c comparison) check(t *testing.T) {
 	runtime.GOMAXPROCS(1) // so that all goroutines use the same sync.Pool caches
 	_, calls := parseFixtures(t, c.fixtures)
 	var small, large []measurement
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		small, large = c.measure(t, calls, c.elements), c.measure(t, calls, c.elements*sizeRatio)
 	})
 	// The allowances are below the cost of one copy or scan of a large value on one node. They cover tree levels,

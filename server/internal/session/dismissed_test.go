@@ -3,14 +3,14 @@ package session_test
 import (
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/network"
 )
 
 func TestPendingWritesAreResentOnlyIfTheClientLeftByItself(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startFaultyCluster(t, 3, "16", "--cluster-write-timeout", "10")
 		defer g.close()
 		defer g.kill()

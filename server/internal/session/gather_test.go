@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // countingScript increments ARGV[1] keys whose names it computes, and returns their sum.
@@ -35,7 +35,7 @@ func (v *virtualNodes) soleLeader(observer int) int {
 }
 
 func TestFewBlockingPopsGatherLeadersThroughFailovers(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startSpread(t)
 		defer v.close()
 		for i := range 4 {
@@ -77,7 +77,7 @@ func TestFewBlockingPopsGatherLeadersThroughFailovers(t *testing.T) {
 }
 
 func TestScriptWithManyRoundTripsGathersLeadersOrIsReported(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startSpread(t)
 		defer v.close()
 		c := v.clients[1]

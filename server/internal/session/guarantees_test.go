@@ -6,12 +6,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/wal/simdisk"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/internal/test/virtual"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/internal/servertest"
@@ -25,7 +25,7 @@ func TestGuaranteesInVirtualTime(t *testing.T) {
 	}
 	for _, partitions := range []string{"1", "16"} {
 		t.Run(partitions+" partitions", func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := startFaultyCluster(t, 3, partitions)
 				defer g.close()
 				defer g.kill()
@@ -43,7 +43,7 @@ func TestGuaranteesInVirtualTime(t *testing.T) {
 		})
 	}
 	t.Run("5 nodes", func(t *testing.T) {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := startFaultyCluster(t, 5, "16")
 			defer g.close()
 			defer g.kill()

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
@@ -11,7 +12,7 @@ import (
 
 func TestJSONMSetAcrossPartitionsIsRefusedAsAWhole(t *testing.T) {
 	suite.Long(t)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &sizedDeployment{virtualNodes: startVirtual(t, 3, "--maxmemory", "256mb", "--leaders-follow-traffic", "no")}
 		defer d.close()
 		d.client = d.clients[0]

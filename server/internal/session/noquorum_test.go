@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -17,7 +18,7 @@ import (
 func inBothLayouts(t *testing.T, test func(*faultyCluster)) {
 	for _, partitions := range []string{"1", "16"} {
 		t.Run(partitions+" partitions", func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := startFaultyCluster(t, 3, partitions)
 				defer g.close()
 				defer g.kill()

@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/errcode"
@@ -56,7 +57,7 @@ func TestStandalonePortReportsAnOutageAsRedisDoes(t *testing.T) {
 }
 
 func TestSubscriberWaitsForItsNodeToJoin(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startFaultyCluster(t, 3, "1")
 		defer g.close()
 		defer g.kill()

@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -15,7 +16,7 @@ func TestRemoteStateEndsWithItsOwner(t *testing.T) {
 		"crash": func(g *faultyCluster, i int) { g.servers[i].Node().Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := startFaultyCluster(t, 3, "16")
 				defer g.close()
 				defer g.kill()

@@ -3,10 +3,10 @@ package session_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
@@ -23,7 +23,7 @@ func waitsAtFullLanes(v *virtualNodes, request string) bool {
 }
 
 func TestScriptWithShortRepliesWaitsOnlyOnce(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, 1, "--maxmemory", "16mb")
 		defer v.close()
 		v.clients[0].Do("SET k " + strings.Repeat("x", 60_000))
@@ -39,7 +39,7 @@ func TestScriptWithShortRepliesWaitsOnlyOnce(t *testing.T) {
 }
 
 func TestRepeatedLargeReplySavesARoundTrip(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const delay = 5 * time.Millisecond
 		v := newVirtual(t, 2, "--maxmemory", "128mb", "--partitions", "1")
 		v.network = sim.New(sim.Options{MinDelay: delay})
@@ -62,7 +62,7 @@ func TestRepeatedLargeReplySavesARoundTrip(t *testing.T) {
 }
 
 func TestScriptWithUndeclaredKeysWaitsBehindTheLatestReply(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, 1, "--maxmemory", "128mb")
 		defer v.close()
 

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
@@ -18,7 +18,7 @@ func TestShardedClusterAnswersAsOneServer(t *testing.T) {
 	if servertest.UnderRace {
 		t.Skip("too slow under the race detector")
 	}
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := startFaultyCluster(t, 5, "16")
 		defer g.close()
 		defer g.kill()

@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/stats"
 )
 
 func TestStatusReportsRefusedWritesOfAnyNodeWhileTheyLast(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, 3, "--maxmemory", "8gb", "--partitions", "1")
 		defer v.close()
 		problems := func() string {
@@ -48,7 +48,7 @@ func TestStatusReportsRefusedWritesOfAnyNodeWhileTheyLast(t *testing.T) {
 }
 
 func TestConsoleOfAStandaloneNodeReportsRefusedWritesWhileTheyLast(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startVirtual(t, 1, "--min-replicas-to-write", "1")
 		defer v.close()
 		problems := func() string { return fmt.Sprint(v.servers[0].Activity(func(string) bool { return false }).Problems) }
@@ -90,7 +90,7 @@ func TestOnlyUnruledListsWithoutTTLCountAsEvictedQueues(t *testing.T) {
 }
 
 func TestSlowLogExcludesReplicationAndForwarding(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startSpread(t, "--slowlog-log-slower-than", "500")
 		defer v.close()
 		for _, c := range v.clients {
@@ -110,7 +110,7 @@ func TestSlowLogExcludesReplicationAndForwarding(t *testing.T) {
 
 // A hung leader stands in for a slow script, which would take no virtual time.
 func TestSlowLogExcludesWaitsForOtherPartitions(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := startSpread(t, "--slowlog-log-slower-than", "30000", "--latency-monitor-threshold", "30", "--leaders-follow-traffic", "no")
 		defer v.close()
 		g := &faultyCluster{virtualNodes: v, order: []int{0, 1, 2}, keys: strings.NewReplacer()}

@@ -2,9 +2,9 @@ package session_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
@@ -16,7 +16,7 @@ func TestWritesOfAClientThatTimedOutAreDropped(t *testing.T) {
 	}
 	for _, partitions := range []string{"1", "16"} {
 		t.Run(partitions+" partitions", func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := startFaultyCluster(t, 3, partitions, "--cluster-write-timeout", "10")
 				defer g.close()
 				defer g.kill()

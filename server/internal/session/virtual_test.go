@@ -16,7 +16,7 @@ import (
 	"github.com/cachedserver/cached/server/config"
 )
 
-// virtualNodes is a standalone node or a cluster inside suite.Virtual. Clients and the bus use
+// virtualNodes is a standalone node or a cluster inside synctest.Test. Clients and the bus use
 // in-memory connections without latency. Files are real.
 type virtualNodes struct {
 	t         *testing.T
@@ -156,7 +156,7 @@ func (v *virtualNodes) shutDown() {
 	}
 }
 
-// close shuts down and lets the calls between nodes time out, because no goroutine may outlive suite.Virtual.
+// close shuts down and lets the calls between nodes time out, because no goroutine may outlive synctest.Test.
 func (v *virtualNodes) close() {
 	v.shutDown()
 	virtual.AwaitTimeouts()

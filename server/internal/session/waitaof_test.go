@@ -3,9 +3,9 @@ package session_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/servertest"
 )
 
@@ -15,7 +15,7 @@ func TestWaitAOFAndReplicaReadsInVirtualTime(t *testing.T) {
 	}
 	for _, partitions := range []string{"1", "16"} {
 		t.Run(partitions+" partitions", func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				// Only WAITAOF can get a write onto disk with this policy.
 				g := startFaultyCluster(t, 3, partitions, "--appendfsync", "no")
 				defer g.close()

@@ -4,9 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // fullGate returns a gate that the returned turn fills.
@@ -19,7 +18,7 @@ func fullGate(outage bool) (*Gate, *Turn) {
 
 func TestOrderOfTurns(t *testing.T) {
 	for wait, want := range map[time.Duration][]int{0: {0, 1, 3, 4}, standingAfter: {4, 0, 3, 1}} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g, holder := fullGate(false)
 			var turns [5]Turn
 			var got []int
@@ -46,7 +45,7 @@ func TestOrderOfTurns(t *testing.T) {
 
 func TestStuckWorkStopsCounting(t *testing.T) {
 	for outage, limit := range map[bool]time.Duration{false: 2 * generationSpan, true: 2 * checkEvery} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g, stuck := fullGate(outage)
 			var woken atomic.Bool
 			g.Wait(new(Turn), 10, func() { woken.Store(true) })
@@ -64,7 +63,7 @@ func TestStuckWorkStopsCounting(t *testing.T) {
 }
 
 func TestDeferredClientsComeLast(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, holder := fullGate(false)
 		var turns [5]Turn
 		var got []int
@@ -85,7 +84,7 @@ func TestDeferredClientsComeLast(t *testing.T) {
 }
 
 func TestLimitGrowsOnlyWhileTheCPUsAreIdle(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var idle atomic.Bool
 		var woken atomic.Int32
 		idle.Store(true)

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/wakeup"
 )
 
@@ -47,7 +47,7 @@ type node struct {
 }
 
 func inWorld(t *testing.T, test func(*testing.T, *world)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		w := &world{lists: map[string][]int{}, parked: map[*parkedSignal]bool{}}
 		for range 3 {
 			n := &node{world: w}

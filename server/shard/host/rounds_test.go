@@ -5,8 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func roundsOf(t *testing.T) (*Rounds, chan struct{}) {
@@ -81,7 +79,7 @@ func TestGroupCommitNeverWaitsWithoutATimer(t *testing.T) {
 // TestGroupCommitLearnsFromOverlappingRounds: where the way is longer than patience every round
 // has a younger one beside it before it is through.
 func TestGroupCommitLearnsFromOverlappingRounds(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := &Rounds{} // without an alarm nothing is held back
 		const long = 3 * time.Millisecond
 		for range 100 {
@@ -93,8 +91,7 @@ func TestGroupCommitLearnsFromOverlappingRounds(t *testing.T) {
 			time.AfterFunc(long, func() { r.Leave(n) })
 			time.Sleep(long / 3)
 		}
-		time.Sleep(long)
-		synctest.Wait()
+		synctest.Sleep(long)
 		if r.recentMin != long || r.usual != long {
 			t.Errorf("rounds of %v have shown that they take %v, and %v at least", long, r.usual, r.recentMin)
 		}

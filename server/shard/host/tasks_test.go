@@ -3,15 +3,14 @@ package host
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 // What has begun is waited for, what comes later does not begin: nothing works on a
 // keyspace that is given back.
 func TestCloseWaitsForTasksAndBeginsNoMore(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var ts Tasks
 		var ended atomic.Int64
 		slow := func() { time.Sleep(time.Second); ended.Add(1) }

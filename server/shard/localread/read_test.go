@@ -2,9 +2,9 @@ package localread_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/shard/localread"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -30,7 +30,7 @@ func read(t *testing.T, n *shardtest.Node, age command.Age, line string) string 
 }
 
 func TestLeaderReadsOnlyWithItsLease(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		a.Write("SET b v")
 		shardtest.Equal(t, read(t, a, command.Newest, "GET b"), "$1 v")
@@ -40,7 +40,7 @@ func TestLeaderReadsOnlyWithItsLease(t *testing.T) {
 }
 
 func TestUncommittedKeyIsNotReadLocally(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		a.Enqueue(1, wire.FlagWrites|wire.FlagSpeculate, "SET b v")
 		shardtest.Equal(t, read(t, a, command.Newest, "GET {b}other"), "$-1")
@@ -53,7 +53,7 @@ func TestUncommittedKeyIsNotReadLocally(t *testing.T) {
 }
 
 func TestFollowerWithoutLeaseServesOnlyStaleReads(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, b := shardtest.New(t, shardtest.A), shardtest.New(t, shardtest.B)
 		a.Write("SET b old", b)
 		a.Write("SET b new")

@@ -3,10 +3,10 @@ package machine_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/marks"
@@ -14,7 +14,7 @@ import (
 )
 
 func TestDropClearsOnlyItsPartition(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		a.Write("SET a v")
 		a.Write("SET b v")
@@ -26,7 +26,7 @@ func TestDropClearsOnlyItsPartition(t *testing.T) {
 }
 
 func TestTickLogsMirrorsOnce(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		shardtest.Elect(1, shardtest.B, a)
 		a.Machine.SetMirrors([]marks.Mirror{{Name: "m", Version: 1, Prefixes: []string{""}}})
@@ -46,7 +46,7 @@ type records chan string
 func (r records) Observe(c fsm.Change) { r <- string(c.Record) }
 
 func TestSubscriberReceivesWritesOfItsPartition(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, seen := shardtest.New(t, shardtest.A), make(records, 8)
 		snapshot, err := a.Machine.Subscribe(t.Context(), 1, seen)
 		shardtest.Equal(t, err, nil)
@@ -61,7 +61,7 @@ func TestSubscriberReceivesWritesOfItsPartition(t *testing.T) {
 }
 
 func TestExpiredKeyIsDeletedOnceItsTimeCommits(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		a.Host.Go(a.Machine.ExpireAll)
 		a.Write("SET b v PX 10")

@@ -3,10 +3,10 @@ package marks_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/marks"
@@ -27,7 +27,7 @@ func apply(n *shardtest.Node, update []byte) {
 }
 
 func TestReplicasMarkCommittedChangesOfMirroredKeys(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, b := shardtest.New(t, shardtest.A), shardtest.New(t, shardtest.B)
 		var marked [2]string
 		for i, n := range []*shardtest.Node{a, b} {
@@ -45,7 +45,7 @@ func TestReplicasMarkCommittedChangesOfMirroredKeys(t *testing.T) {
 }
 
 func TestCursorSurvivesSnapshotButNotNewVersion(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		s, cursor := a.Replicas[0].Marks, marks.Cursor{Order: 1, Time: 2, Peer: 3}
 		setMirror(a, 1)
@@ -69,7 +69,7 @@ func TestCursorSurvivesSnapshotButNotNewVersion(t *testing.T) {
 
 func TestTombstoneLastsUntilItIsConfirmed(t *testing.T) {
 	for _, restored := range []bool{false, true} { // a restored replica has to scan for its held marks
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			a := shardtest.New(t, shardtest.A)
 			s := a.Replicas[0].Marks
 			setMirror(a, 1)

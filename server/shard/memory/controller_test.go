@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/shard/budget"
 	"github.com/cachedserver/cached/server/store"
@@ -79,7 +78,7 @@ func (n *node) fill() {
 
 // withNode runs a test in virtual time on a node that stores a quarter of maxmemory.
 func withNode(t *testing.T, policy string, test func(*testing.T, *node)) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ks, err := store.Open(store.Options{Partitions: 1, Seed: 7})
 		if err != nil {
 			t.Fatal(err)
@@ -126,8 +125,7 @@ func (n *node) hold(t *testing.T, bytes int64) *write {
 	if n.c.Account(0).Admit(w, w.need) {
 		t.Fatalf("a write of %d bytes was admitted immediately", bytes)
 	}
-	time.Sleep(2 * pollInterval)
-	synctest.Wait()
+	synctest.Sleep(2 * pollInterval)
 	return w
 }
 
@@ -270,8 +268,7 @@ func TestExpiryDoesNotDelayEvictionsForAQuota(t *testing.T) {
 		db.Unlock()
 		n.store("p:", 1<<20)
 		n.c.Broadcast()
-		time.Sleep(2 * pollInterval)
-		synctest.Wait()
+		synctest.Sleep(2 * pollInterval)
 		if len(n.evictions) == 0 || (<-n.evictions).Prefix != "p:" {
 			t.Error("the prefix does not evict")
 		}

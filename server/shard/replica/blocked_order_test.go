@@ -3,10 +3,10 @@ package replica_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
@@ -19,7 +19,7 @@ func blockOnB(n *shardtest.Node, seq uint64) <-chan string {
 
 func TestBlockedCallsKeepTheirOrderThroughAnAbortedRun(t *testing.T) {
 	for _, write := range []string{"INCR {b}other", "RPUSH b lost lost"} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			a := shardtest.New(t, shardtest.A)
 			workers := []<-chan string{blockOnB(a, 1), blockOnB(a, 2), blockOnB(a, 3)}
 			shardtest.Equal(t, shardtest.Ready(t, hold(a, write, (*replica.Run).Abort)), host.ErrNotLogged)
@@ -34,7 +34,7 @@ func TestBlockedCallsKeepTheirOrderThroughAnAbortedRun(t *testing.T) {
 }
 
 func TestCallThatBlockedOnARolledBackPopIsRetried(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		a.Write("RPUSH b job")
 		a.Enqueue(1, speculated, "LPOP b")

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/replica"
 )
 
@@ -20,7 +20,7 @@ func needs(n *shardtest.Node, lines string) int64 {
 }
 
 func TestNeedsIncludesSizeOfResult(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := shardtest.New(t, shardtest.A)
 		n.Write("SETRANGE {a}source 1000000 x")
 		n.Host.Keyspace.SetMaxMemory(64 << 20)
@@ -40,7 +40,7 @@ func TestNeedsIncludesSizeOfResult(t *testing.T) {
 }
 
 func TestNeedsIncludesSmallResults(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := shardtest.New(t, shardtest.A)
 		shardtest.Equal(t, n.Host.Keyspace.SetPolicy("allkeys-lru"), nil)
 		n.Host.Keyspace.SetMaxMemory(64 << 20)

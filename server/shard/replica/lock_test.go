@@ -2,10 +2,10 @@ package replica_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
@@ -36,7 +36,7 @@ func hold(n *shardtest.Node, line string, then func(*replica.Run)) <-chan error 
 
 func TestPartitionIsLockedFromHoldToFinish(t *testing.T) {
 	for committed, want := range map[bool]string{true: "11", false: "1"} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			a, b := shardtest.New(t, shardtest.A), shardtest.New(t, shardtest.B)
 			done := hold(a, "SET b 10", func(run *replica.Run) {
 				run.Yield(func() { time.Sleep(time.Millisecond) })
@@ -66,7 +66,7 @@ func TestPartitionIsLockedFromHoldToFinish(t *testing.T) {
 }
 
 func TestYieldReportsRollback(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, b := shardtest.New(t, shardtest.A), shardtest.New(t, shardtest.B)
 		open := make(chan bool, 1)
 		done := hold(a, "SET b 10", func(run *replica.Run) { open <- run.Yield(func() { time.Sleep(time.Millisecond) }) })
@@ -79,7 +79,7 @@ func TestYieldReportsRollback(t *testing.T) {
 }
 
 func TestPrepareLoggedInLaterTermIsIgnored(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		done := hold(a, "SET b 10", func(run *replica.Run) { run.Prepare(txID) })
 		a.Replicas[0].Apply(1, 2, a.Proposal(0, wire.KindPrepare).Entry)

@@ -3,10 +3,10 @@ package replica_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/replica"
@@ -18,10 +18,10 @@ const speculated = wire.FlagWrites | wire.FlagSpeculate
 // eachWritePath runs a test for writes that are logged as commands and as effects.
 func eachWritePath(t *testing.T, test func(t *testing.T, flags, kind uint8)) {
 	t.Run("commands", func(t *testing.T) {
-		suite.Virtual(t, func(t *testing.T) { test(t, wire.FlagWrites, wire.KindBatches) })
+		synctest.Test(t, func(t *testing.T) { test(t, wire.FlagWrites, wire.KindBatches) })
 	})
 	t.Run("effects", func(t *testing.T) {
-		suite.Virtual(t, func(t *testing.T) { test(t, speculated, wire.KindEffects) })
+		synctest.Test(t, func(t *testing.T) { test(t, speculated, wire.KindEffects) })
 	})
 }
 
@@ -54,7 +54,7 @@ func TestNextLeaderAnswersRetryFromReplyCache(t *testing.T) {
 }
 
 func TestReadWaitsOnlyForUncommittedKeys(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		a.Enqueue(1, speculated, "SET b new")
 		shardtest.Equal(t, shardtest.Ready(t, a.Enqueue(0, 0, "GET {b}other")), "$-1")
@@ -66,7 +66,7 @@ func TestReadWaitsOnlyForUncommittedKeys(t *testing.T) {
 }
 
 func TestFailedEntryIsRolledBack(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		a.Write("SET b old")
 		reply := a.Enqueue(1, speculated, "SET b new")
@@ -78,7 +78,7 @@ func TestFailedEntryIsRolledBack(t *testing.T) {
 }
 
 func TestEntryOfNextLeaderRollsBackSpeculation(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, b := shardtest.New(t, shardtest.A), shardtest.New(t, shardtest.B)
 		a.Enqueue(1, speculated, "SET b 10")
 		shardtest.Elect(0, shardtest.B, a, b)
@@ -89,7 +89,7 @@ func TestEntryOfNextLeaderRollsBackSpeculation(t *testing.T) {
 }
 
 func TestWriteWaitsForRoomInLog(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a := shardtest.New(t, shardtest.A)
 		reply := a.Enqueue(1, wire.FlagWrites, "INCR b")
 		a.Proposal(0, wire.KindBatches).Done(cluster.ErrBusy)
@@ -105,7 +105,7 @@ type changeKinds chan fsm.ChangeKind
 func (c changeKinds) Observe(change fsm.Change) { c <- change.Kind }
 
 func TestObserverSeesOnlyCommittedWrites(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, seen := shardtest.New(t, shardtest.A), make(changeKinds, 8)
 		snapshot, err := a.Machine.Subscribe(t.Context(), 0, seen)
 		shardtest.Equal(t, err, nil)
@@ -124,7 +124,7 @@ func TestObserverSeesOnlyCommittedWrites(t *testing.T) {
 }
 
 func TestSnapshotKeepsKeysRepliesAndPreparedTransaction(t *testing.T) {
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		a, b, c := shardtest.New(t, shardtest.A), shardtest.New(t, shardtest.B), shardtest.New(t, shardtest.C)
 		a.Enqueue(1, wire.FlagWrites, "INCR b")
 		a.Commit(0, wire.KindBatches, b)

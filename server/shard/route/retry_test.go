@@ -3,11 +3,11 @@ package route_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/fsm"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -31,7 +31,7 @@ func eachSender(t *testing.T, test func(*testing.T, sender)) {
 		"transaction": {message: host.CallTransact, entry: wire.KindEffects},
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				s.Node = shardtest.New(t, shardtest.B)
 				s.router = newRouter(s.Node)
 				test(t, s)

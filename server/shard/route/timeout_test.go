@@ -3,11 +3,11 @@ package route_test
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -16,7 +16,7 @@ import (
 // afterLeaderLoss runs a test after a command has reached its leader, and that leader has failed without a successor.
 func afterLeaderLoss(t *testing.T, line string, test func(t *testing.T, s sender, reply <-chan string)) {
 	t.Run(line, func(t *testing.T) {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			s := sender{Node: shardtest.New(t, shardtest.B), message: host.CallBatches}
 			s.router = newRouter(s.Node)
 			reply := s.send(line)

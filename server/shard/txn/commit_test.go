@@ -2,11 +2,11 @@ package txn_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/txn"
@@ -31,7 +31,7 @@ func newManager(n *shardtest.Node) *txn.Manager {
 func eachParticipant(t *testing.T, test func(*testing.T, *scenario)) {
 	for _, name := range []string{"local", "remote"} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) { test(t, begin(t, name == "remote")) })
+			synctest.Test(t, func(t *testing.T) { test(t, begin(t, name == "remote")) })
 		})
 	}
 }

@@ -3,11 +3,11 @@ package verify_test
 import (
 	"cmp"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/shardtest"
-	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/verify"
 	"github.com/cachedserver/cached/server/shard/wire"
@@ -28,7 +28,7 @@ func TestReplicaIsResyncedOnlyIfMajorityDisagrees(t *testing.T) {
 		"unreachable":       {[]string{"x", "x"}, verify.Unfinished, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			suite.Virtual(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				nodes, verifier := newNodes(t, c.values)
 				result := shardtest.Go(func() []verify.Verification { return verifier.VerifyAll(t.Context()) })
 				nodes[0].Commit(0, wire.KindDigest, nodes[1:]...)

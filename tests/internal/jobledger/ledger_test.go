@@ -2,9 +2,8 @@ package jobledger
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/cachedserver/cached/internal/test/suite"
 )
 
 func TestCheck(t *testing.T) {
@@ -25,7 +24,7 @@ func TestCheck(t *testing.T) {
 		"error on a surviving node":    {failure: Failure{Node: 1}, violations: 1},
 		"unknown outcome in a restart": {failure: Failure{Outcome: Unknown}, graceful: true, violations: 1},
 	} {
-		suite.Virtual(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			l := New(time.Second)
 			end := l.Outage(0, c.graceful)
 			if l.Fail(c.failure); c.late {

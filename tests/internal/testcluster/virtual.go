@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -37,7 +38,7 @@ func RunVirtual(t *testing.T, test func(*testing.T, *InProcess)) {
 	ports := new(virtual.Ports)
 	virtualPorts.Store(ports)
 	defer virtualPorts.Store(nil)
-	suite.Virtual(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		network := sim.New(sim.Options{})
 		t.Cleanup(func() {
 			network.Close()
