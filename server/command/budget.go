@@ -6,6 +6,7 @@ import (
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/server/reserve"
 	"github.com/cachedserver/cached/server/store"
+	"github.com/cachedserver/cached/server/value"
 )
 
 // Budget limits the memory of a call: its reply, its temporary data, and the growth of the
@@ -404,8 +405,8 @@ func (c *Call) expectPopped(key []byte, n, total int) {
 		return
 	}
 	each := c.sizeOf(key) / int64(total)
-	if c.Cmd.Group == "sorted-set" { // it stores each member twice
-		each = each/2 + poppedScore
+	if c.Cmd.Group == "sorted-set" {
+		each = value.MemberLength(each) + poppedScore
 	}
 	b := &c.Budget
 	if b.popped = (each + poppedFraming) * int64(n); b.rollsBack() {

@@ -243,7 +243,7 @@ func (c *Call) combinedSize(op zsetOp, keys [][]byte) (size int64) {
 		sources[i] = new(zsource)
 		if v, found := c.DB.Peek(key); found && (v.Kind() == store.Set || v.Kind() == store.ZSet) {
 			sources[i].open(c, v)
-			if v.Kind() == store.Set && c.Cmd.Group == "sorted-set" { // it stores each member and score twice
+			if v.Kind() == store.Set && c.Cmd.Group == "sorted-set" { // it stores each member and score up to twice
 				sources[i].size = 2 * (v.Size() + 8*int64(sources[i].len()))
 			}
 		} else if found {

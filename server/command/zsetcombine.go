@@ -198,7 +198,7 @@ func (q *zsetQuery) difference(sources []*zsource) iter.Seq2[[]byte, float64] {
 
 // fillsInBulk reports whether fill builds most of the result by bulk construction, which is faster than run.
 func fillsInBulk(op zsetOp, sources []*zsource) bool {
-	const maxOperandBytes = 2 << 20 // a sorted set is charged about twice what it takes in a batch
+	const maxOperandBytes = 2 << 20 // a sorted set is charged up to twice what it takes in a batch
 	var size int64
 	for _, s := range sources {
 		size += s.size

@@ -29,6 +29,10 @@ func memberCharge(m []byte) int {
 	return 2*len(m) + zsetElement
 }
 
+// MemberLength estimates the mean length of a sorted set's members from their mean charge. It does not underestimate
+// members of equal length.
+func MemberLength(charge int64) int64 { return max(charge/2, charge-sharedZSetElement) }
+
 // ZSet is a sorted set: members ordered by (score, member). It is Packed (member,
 // score, ... in order) or Chunked: a tree of members in hash order with their
 // scores, and a tree of (score, member), whose counts give ranks.
