@@ -97,11 +97,10 @@ func session(i int) (key, value string) {
 	return fmt.Sprint(sessionPrefix, i), fmt.Sprint(i, strings.Repeat("s", 1000))
 }
 
-// storeSessions writes protected keys that no client uses, so that a full cache would otherwise evict them early.
+// storeSessions writes keys that no client uses, so that a full cache would evict them early if they were not protected.
 func storeSessions(t *testing.T, n *testcluster.Node) {
 	t.Helper()
 	c := n.Client(t)
-	must(t, c, "PREFIX", "SET", sessionPrefix, "POLICY", "noeviction")
 	for i := range sessionCount {
 		key, value := session(i)
 		must(t, c, "SET", key, value, "EX", "86400")

@@ -21,6 +21,7 @@ import (
 type application struct {
 	t       *testing.T
 	cluster *testcluster.Cluster
+	dial    func(*testcluster.Node) (*peer.Client, error)
 	clients []*appClient
 	running sync.WaitGroup
 	stopped atomic.Bool
@@ -79,7 +80,7 @@ func (a *application) serve(c *appClient) error {
 	if a.avoided.Load() == c.node {
 		return nil
 	}
-	conn, err := c.node.Dial()
+	conn, err := a.dial(c.node)
 	if err != nil {
 		return err
 	}

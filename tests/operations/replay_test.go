@@ -11,7 +11,7 @@ import (
 func TestReplayingTheWALKeepsAFullCache(t *testing.T) {
 	suite.Long(t)
 	c := testcluster.Run(t, options(3, "--appendonly", "yes", "--maxmemory", "64mb", "--maxmemory-policy", "allkeys-adaptive"))
-	fillUntilEviction(t, c.Node(0), 0)
+	fillUntilEviction(t, c.Node(0).Client(t), 0)
 	client := c.Node(0).Client(t)
 	before, err := client.Int("DBSIZE")
 	noError(t, err)

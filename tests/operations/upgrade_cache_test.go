@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cachedserver/cached/cluster"
-	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
@@ -58,7 +56,7 @@ func switchAfterUpgrade(t *testing.T, released string, split bool) {
 			run("eviction --evict-db 1", 1, "have not been upgraded")
 		}
 	}
-	noError(t, c.Node(0).AwaitStatus("the new protocol", testcluster.Timeout, func(s *cluster.Status) bool { return s.Feature >= meta.FeatureRelease12 }))
+	awaitNewProtocol(t, c)
 	run("doctor", -1, "cached eviction --evict-db 1 ")
 	run("eviction --evict-db 1", 1, "It starts empty, and loses 50 keys")
 	run("eviction --evict-db 1 --yes", 0, "stays on disk")

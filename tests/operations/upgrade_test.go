@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/suite"
@@ -58,21 +59,19 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	colocating := []string{"--colocate", "app:queue: " + sessionPrefix, "--auto-split", "no"}
 	// With four nodes, no node has every partition. The values are maxmemory, or empty to keep that of the case.
 	three, four, unequal := make([]string, 3), make([]string, 4), []string{"64mb", "128mb", "64mb", "96mb"}
-	type step struct {
-		node     int
-		rollback bool
-	}
-	direct := []step{{node: 0}, {node: 1}, {node: 2}}
-	withRollback := []step{{node: 0}, {node: 1}, {node: 0, rollback: true}, {node: 0}, {node: 2}}
-	directOnFour := append(slices.Clone(direct), step{node: 3})
-	withRollbackOnFour := append(slices.Clone(withRollback), step{node: 3})
+	// As in compose.yaml, some upgraded nodes get "partitions auto", which an existing cluster ignores.
+	first, second := upgradeStep{node: 0, flags: auto}, upgradeStep{node: 1, flags: auto}
+	direct := []upgradeStep{first, second, {node: 2}}
+	withRollback := []upgradeStep{first, second, {node: 0, rollback: true}, first, {node: 2}}
+	directOnFour := append(slices.Clone(direct), upgradeStep{node: 3})
+	withRollbackOnFour := append(slices.Clone(withRollback), upgradeStep{node: 3})
 	cases := []struct {
 		name  string
 		args  []string
 		nodes []string
 		split bool
 		full  bool
-		steps []step
+		steps []upgradeStep
 	}{
 		{"full memory before a split", slices.Concat(auto, evicting), three, false, true, withRollback},
 		{"appendonly after a split", slices.Concat(auto, durable), three, true, false, withRollback},
@@ -84,6 +83,17 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	cases = cases[:suite.Nightly(4, len(cases))]
 	// Build before any cluster starts, so that the compiler does not compete with it for CPU time.
 	released := buildLastRelease(t)
+	// These clusters have the default timeouts, so they finish before the others compete for CPU time.
+	t.Run("unchanged configuration", func(t *testing.T) {
+		t.Run("from init", func(t *testing.T) {
+			t.Parallel()
+			upgradeInitCluster(t, released)
+		})
+		t.Run("defaults", func(t *testing.T) {
+			t.Parallel()
+			upgradeDefaultCluster(t, released)
+		})
+	})
 	for _, split := range []bool{false, true} {
 		t.Run(fmt.Sprint("the cache leaves the disk with split ", split), func(t *testing.T) {
 			t.Parallel()
@@ -102,61 +112,114 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 				return nil
 			}
 			c := testcluster.Run(t, o)
-			for _, prefix := range []string{"set:", "count:", "app:"} { // the keys that the load checks
-				must(t, c.Node(0).Client(t), "PREFIX", "SET", prefix, "POLICY", "noeviction", "QUOTA", "5%")
-			}
+			protectLoad(t, c)
 			if tc.split {
 				noError(t, c.AwaitHealthy(testcluster.Timeout))
 				must(t, c.Node(0).Client(t), "NODE", "SPLIT")
 				noError(t, c.AwaitHealthy(testcluster.Timeout))
 			}
-			storeSessions(t, c.Node(0))
-			next := 0
-			if tc.full {
-				next = fillUntilEviction(t, c.Node(0), next)
-			}
 			// Four nodes need much more CPU time, so they get less load except at night.
-			light, writers := len(tc.nodes) > suite.Nightly(3, 4), 6
-			if light {
-				writers = 1
-			}
-			l := startLoad(t, c, writers, false)
-			app := &application{t: t, cluster: c}
-			app.start()
-			l.wrote(1000)
-			app.awaitProgress()
-			for _, step := range tc.steps {
-				n := c.Node(step.node)
-				n.Binary = peer.Binary(t)
-				var flags []string
-				if step.rollback {
-					n.Binary = released
-				} else if step.node < 2 {
-					flags = []string{"--partitions", "auto"} // as in compose.yaml; an existing cluster ignores it
-				}
-				app.avoid(n)
-				noError(t, n.Restart(flags...))
-				app.avoid(nil)
-				if tc.full {
-					next = fillUntilEviction(t, n, next)
-					if !light {
-						copyLargeValue(t, c)
-					}
-				}
-				l.wrote(1000)
-				app.awaitProgress()
-				checkSessions(t, c)
-				noError(t, c.VerifyReplicas(testcluster.Timeout))
-				if !step.rollback && os.Getenv("RELEASE") == "" {
-					checkNodesBehind(t, c, n, lastRelease)
-				}
-				checkDatabaseRulesWait(t, c, n, released)
-			}
-			l.end()
-			l.check(c.Node(0))
-			app.check()
+			light := len(tc.nodes) > suite.Nightly(3, 4)
+			upgrade{steps: tc.steps, full: tc.full, light: light, dial: (*testcluster.Node).Dial}.run(t, c)
 		})
 	}
+}
+
+// upgrade is a series of restarts under load.
+type upgrade struct {
+	steps   []upgradeStep
+	full    bool                                          // keeps the memory full
+	light   bool                                          // reduces the load
+	cacheDB int                                           // gets the keys that fill the memory
+	dial    func(*testcluster.Node) (*peer.Client, error) // connects the application
+}
+
+// upgradeStep restarts a node with the new binary, or with the old one for a rollback.
+type upgradeStep struct {
+	node     int
+	rollback bool
+	flags    []string
+}
+
+// run upgrades a cluster of the previous release, in which the keys of the load must be protected.
+func (u upgrade) run(t *testing.T, c *testcluster.Cluster) {
+	released := c.Node(0).Binary
+	cache := func(n *testcluster.Node) *peer.Client {
+		client := n.Client(t)
+		must(t, client, "SELECT", fmt.Sprint(u.cacheDB))
+		return client
+	}
+	cachedKeys := func(n *testcluster.Node) int64 {
+		count, err := cache(n).Int("DBSIZE")
+		noError(t, err)
+		return count
+	}
+	storeSessions(t, c.Node(0))
+	next := 0
+	if u.full {
+		next = fillUntilEviction(t, cache(c.Node(0)), next)
+	}
+	writers := 6
+	if u.light {
+		writers = 1
+	}
+	l := startLoad(t, c, writers, false)
+	app := &application{t: t, cluster: c, dial: u.dial}
+	app.start()
+	l.wrote(1000)
+	app.awaitProgress()
+	for _, step := range u.steps {
+		n := c.Node(step.node)
+		before := cachedKeys(n)
+		n.Binary = peer.Binary(t)
+		if step.rollback {
+			n.Binary = released
+		}
+		app.avoid(n)
+		noError(t, n.Restart(step.flags...))
+		app.avoid(nil)
+		if after := cachedKeys(n); after < before*3/4 { // a resync needs memory, so a full cluster evicts some keys
+			t.Errorf("the restart of %s left %d of %d keys", n.ID, after, before)
+		}
+		if u.full {
+			next = fillUntilEviction(t, cache(n), next)
+			if !u.light {
+				copyLargeValue(t, c)
+			}
+		}
+		l.wrote(1000)
+		app.awaitProgress()
+		checkSessions(t, c)
+		noError(t, c.VerifyReplicas(testcluster.Timeout))
+		if !step.rollback && os.Getenv("RELEASE") == "" {
+			checkNodesBehind(t, c, n, lastRelease)
+		}
+		checkDatabaseRulesWait(t, c, n, released)
+	}
+	awaitNewProtocol(t, c)
+	l.wrote(1000)
+	app.awaitProgress()
+	l.end()
+	l.check(c.Node(0))
+	app.check()
+	checkSessions(t, c)
+}
+
+func awaitNewProtocol(t *testing.T, c *testcluster.Cluster) {
+	t.Helper()
+	for _, n := range c.Nodes() {
+		noError(t, n.AwaitStatus("the new protocol", testcluster.Timeout, func(s *cluster.Status) bool { return s.Feature > meta.OldestProtocol }))
+	}
+}
+
+// protectLoad exempts the keys that an upgrade checks from eviction.
+func protectLoad(t *testing.T, c *testcluster.Cluster) {
+	t.Helper()
+	client := c.Node(0).Client(t)
+	for _, prefix := range []string{"set:", "count:", "app:"} {
+		must(t, client, "PREFIX", "SET", prefix, "POLICY", "noeviction", "QUOTA", "5%")
+	}
+	must(t, client, "PREFIX", "SET", sessionPrefix, "POLICY", "noeviction")
 }
 
 // copyLargeValue makes every node of a full cluster ask the others for temporary memory.
@@ -204,15 +267,14 @@ func checkDatabaseRulesWait(t *testing.T, c *testcluster.Cluster, n *testcluster
 
 // fillUntilEviction writes batches of new keys, numbered from next, until a batch causes evictions.
 // It returns the next unused number.
-func fillUntilEviction(t *testing.T, n *testcluster.Node, next int) int {
+func fillUntilEviction(t *testing.T, client *peer.Client, next int) int {
 	t.Helper()
 	const batch = 1000
 	filler := peer.Loader{Key: peer.Keys20, Value: peer.Fixed(4000), Depth: 50}
-	client := n.Client(t)
 	for range 200 { // about 14 batches fill the memory
 		before, err := client.Int("DBSIZE")
 		noError(t, err)
-		noError(t, filler.Load(n.Addr(), next, next+batch))
+		noError(t, filler.Send(client, next, next+batch))
 		next += batch
 		after, err := client.Int("DBSIZE")
 		noError(t, err)

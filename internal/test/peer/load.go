@@ -33,6 +33,11 @@ func (l Loader) Load(addr string, from, to int) error {
 		return err
 	}
 	defer c.Close()
+	return l.Send(c, from, to)
+}
+
+// Send is Load on an open connection.
+func (l Loader) Send(c *Client, from, to int) error {
 	depth := l.Depth
 	if depth == 0 {
 		depth = 256

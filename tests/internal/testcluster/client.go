@@ -1,6 +1,8 @@
 package testcluster
 
 import (
+	"cmp"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,17 +14,26 @@ import (
 	"github.com/cachedserver/cached/internal/test/peer"
 )
 
-// httpClient uses no proxy and leaves no connection open on a node.
-var httpClient = http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-
 // Dial connects to the client port and authenticates if the cluster has a password.
-func (n *Node) Dial() (*peer.Client, error) {
+func (n *Node) Dial() (*peer.Client, error) { return n.DialAs(n.cluster.options.User, n.password()) }
+
+// DialAs is Dial with other credentials. Without a user, it sends only the password, and without that no AUTH.
+func (n *Node) DialAs(user, password string) (*peer.Client, error) {
 	c, err := peer.Dial(n.Addr())
 	if err != nil {
 		return nil, err
 	}
-	if password := n.password(); password != "" {
-		if _, err := c.Do("AUTH", password); err != nil {
+	if config := n.cluster.options.TLS; config != nil {
+		config = config.Clone()
+		config.ServerName = n.Endpoint().Host
+		c = peer.NewClient(tls.Client(c.Conn(), config))
+	}
+	if password != "" {
+		auth := []string{"AUTH", password}
+		if user != "" {
+			auth = []string{"AUTH", user, password}
+		}
+		if _, err := c.Do(auth...); err != nil {
 			c.Close()
 			return nil, err
 		}
@@ -48,11 +59,16 @@ func (n *Node) Do(args ...string) (any, error) {
 
 // Get requests a path from the HTTP port. If the request fails, it returns 0 and the error's text.
 func (n *Node) Get(path string) (code int, body string) {
-	base := url.URL{Scheme: "http", Host: n.HTTPAddr()}
-	if password := n.password(); password != "" {
-		base.User = url.UserPassword("default", password) // for http-auth
+	o, base := n.cluster.options, url.URL{Scheme: "http", Host: n.HTTPAddr()}
+	if o.TLS != nil {
+		base.Scheme = "https"
 	}
-	r, err := httpClient.Get(base.String() + path)
+	if password := n.password(); password != "" {
+		base.User = url.UserPassword(cmp.Or(o.User, "default"), password) // for http-auth
+	}
+	// This client uses no proxy and leaves no connection open on the node.
+	client := http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: o.TLS}}
+	r, err := client.Get(base.String() + path)
 	if err != nil {
 		return 0, err.Error()
 	}

@@ -11,6 +11,7 @@
 package testcluster
 
 import (
+	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -45,6 +46,10 @@ type Options struct {
 	Host     string   // address to bind; the default is 127.0.0.1
 	Password string   // that Dial authenticates with; it does not configure the nodes
 	Dir      string   // holds data directories and logs; the default is temporary and removed by Close
+
+	// User and TLS are for nodes that require them. Like Password, they configure only Dial and Get.
+	User string
+	TLS  *tls.Config
 
 	// DefaultWriteTimeout keeps the server's default cluster-write-timeout. Otherwise the timeout is
 	// 60 s unless Args or Config sets it, because a busy machine can stall for longer than the default.
