@@ -15,6 +15,7 @@ import (
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/zip"
 
+	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server"
 )
@@ -46,6 +47,36 @@ func TestGoInstallWorksFromTheModulePath(t *testing.T) {
 	}
 	if want := "cached " + server.Version + " (commit v" + server.Version; !strings.HasPrefix(string(out), want) {
 		t.Errorf("the version is %q, want %q", out, want)
+	}
+	checkServes(t, peer.Cached(filepath.Join(bin, "cached")))
+}
+
+func TestArchiveAndPackageServe(t *testing.T) {
+	suite.Long(t)
+	files, out := placeholderRelease(t), t.TempDir()
+	runPackagingTool(t, "install", peer.Binary(t), filepath.Join(files, "cached"))
+
+	runPackagingTool(t, root+"/deploy/archive.sh", files, out)
+	runPackagingTool(t, "tar", "-C", out, "-xzf", filepath.Join(out, "release.tar.gz"))
+	checkServes(t, peer.Cached(filepath.Join(out, "release/cached")))
+
+	tree := extractPackage(t, files)
+	checkServes(t, peer.Cached(filepath.Join(tree, "usr/bin/cached"), "--dir", t.TempDir()).WithFile(filepath.Join(tree, "etc/cached/cached.conf")))
+}
+
+// checkServes starts a node in an empty directory, and writes and reads a key.
+func checkServes(t *testing.T, spec peer.Spec) {
+	t.Helper()
+	c, err := peer.Dial(peer.Run(t, spec).Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Do("SET", "greeting", "hello"); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := c.Do("GET", "greeting"); got != "hello" {
+		t.Errorf("%s: GET returned %v, %v", spec.Bin, got, err)
 	}
 }
 

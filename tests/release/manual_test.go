@@ -22,13 +22,19 @@ func TestArchiveIncludesManual(t *testing.T) {
 
 func TestDebianPackageIncludesManual(t *testing.T) {
 	suite.Long(t)
+	checkManual(t, filepath.Join(extractPackage(t, placeholderRelease(t)), "usr/share/doc/cached"))
+}
+
+// extractPackage builds a Debian package from release files, and returns a directory with its contents.
+func extractPackage(t *testing.T, files string) string {
+	t.Helper()
 	if _, err := exec.LookPath("dpkg-deb"); err != nil {
 		t.Skip("dpkg-deb is not installed")
 	}
 	out := t.TempDir()
-	runPackagingTool(t, root+"/deploy/debian/build.sh", "1.0.0", "amd64", placeholderRelease(t), out)
+	runPackagingTool(t, "env", "COMPRESSION=none", root+"/deploy/debian/build.sh", "1.0.0", "amd64", files, out) // xz is slow on a binary
 	runPackagingTool(t, "dpkg-deb", "--extract", filepath.Join(out, "cached_1.0.0_amd64.deb"), out)
-	checkManual(t, filepath.Join(out, "usr/share/doc/cached"))
+	return out
 }
 
 // placeholderRelease returns a directory with empty versions of the files that
