@@ -11,8 +11,6 @@ const libraries = {
     const client = new Redis({
       sentinels, name: "mymaster", failoverDetector: true, connectTimeout: 1000, sentinelCommandTimeout: 1000, socketTimeout: 1000,
     }).on("error", report);
-    // ioredis 5.11 stops reconnecting if +switch-master arrives while it is looking up the master.
-    client.on("end", () => client.connect().catch(report));
     return (key, value) => client.rpush(key, value);
   },
   async "node-redis"() {
