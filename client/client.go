@@ -367,7 +367,7 @@ func (c *Client) transportOptions(first *opening, one, track bool) rueidis.Clien
 const library = "cached-go"
 
 // version repeats server.Version, which this package cannot import. A test in tests/release compares them.
-const version = "0.8.0"
+const version = "0.9.0"
 
 // connBuffer is the size of a connection's buffer in each direction. Each call that blocks has a
 // connection, so rueidis's 512 KiB are too much. Longer values bypass the buffers.
