@@ -29,19 +29,23 @@ func replicasPlaced(s *cluster.Status) bool {
 }
 
 // checkBalanced applies the planner's rule: leadership moves to a replica whose node leads at least
-// two partitions fewer, unless it follows the traffic.
+// two partitions of that kind fewer, unless it follows the traffic.
 func (n *Node) checkBalanced() error {
 	partitions, err := n.Partitions()
 	if err != nil {
 		return err
 	}
-	led := map[cluster.NodeID]int{}
+	type share struct {
+		kind string
+		node cluster.NodeID
+	}
+	led := map[share]int{}
 	for _, p := range partitions {
-		led[p.Leader]++
+		led[share{p.Kind, p.Leader}]++
 	}
 	for _, p := range partitions {
 		for _, r := range p.Replicas {
-			moves := led[p.Leader]-led[r.Node] >= 2
+			moves := led[share{p.Kind, p.Leader}]-led[share{p.Kind, r.Node}] >= 2
 			if p.PreferredLeader != "" {
 				moves = p.PreferredLeader != p.Leader
 			}
