@@ -118,8 +118,8 @@ migration: ## Migrate generated commands from Redis 8, with failovers and interr
 matrix: ## Compare the memory that large requests take with the record (MATRIX=record raises the record instead)
 	go test -count=1 -timeout 40m -v -run TestMemoryMatrix ./tests/limits -matrix $${MATRIX:-check}
 
-outages: ## Measure write downtime per fault (OUTAGES=20 runs, OUTAGES_FAULTS="kill stop isolate direction link machines")
-	OUTAGES=$${OUTAGES:-20} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos
+outages: ## Measure write downtime per machine fault (requires root; OUTAGES=2 runs, OUTAGES_FAULTS="hungDisk slowNode")
+	OUTAGES=$${OUTAGES:-2} $(SOME) -timeout 150m -run TestOutages -v ./tests/chaos
 
 applications: ## Test the examples, clients and frameworks in docs/develop
 	$(SOME) applications -timeout 20m

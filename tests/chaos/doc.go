@@ -99,6 +99,6 @@
 // partition,
 // CHAOS_RACE=1 builds the nodes with the race detector.
 //
-// OUTAGES=n measures how long clients cannot write, n times for each kind of failure
+// OUTAGES=n measures how long clients cannot write, n times for each machine fault
 // (make outages). Such times fail a test in virtual time only: TestWhatAPartialFailureCosts.
 package chaos

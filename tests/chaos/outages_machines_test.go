@@ -85,8 +85,7 @@ func (o machineOutage) once(t *testing.T, binary string, run int) (gap, end time
 	for time.Since(began) < min(max(shortestMeasure, end+quietPeriod), longestMeasure) {
 		time.Sleep(100 * time.Millisecond)
 		for _, w := range healthy {
-			longest, _ := w.result()
-			gap, end = max(gap, longest), max(end, w.lastDelay().Sub(began))
+			gap, end = max(gap, w.longestGap()), max(end, w.lastDelay().Sub(began))
 		}
 	}
 	check(mend())

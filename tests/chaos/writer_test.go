@@ -31,7 +31,6 @@ type writer struct {
 	last    time.Time  // of the last acknowledgement
 	delayed time.Time  // when the last gap above processStall ended
 	gap     time.Duration
-	late    time.Duration // the longest time until a reply
 	served  map[string]bool
 }
 
@@ -140,18 +139,13 @@ func (w *writer) ask(at int, words []string) (protocol.Reply, outcome) {
 		}
 		w.conns[at] = c
 	}
-	hung := w.isHung(at)
-	if c.waits = 30 * time.Second; hung {
+	if c.waits = 30 * time.Second; w.isHung(at) {
 		c.waits = hungFor
 	}
-	begun := time.Now()
 	r, err := c.do(words...)
 	o := judge(r, err)
 	if o == wrong {
 		w.books.fault("%s: node %d: %q: %s", w.id, at, words, r.Str)
-	}
-	if !hung {
-		w.replied(time.Since(begun))
 	}
 	if err != nil {
 		w.drop(at)
@@ -166,12 +160,6 @@ func (w *writer) drop(at int) {
 	}
 }
 
-func (w *writer) replied(after time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.late = max(w.late, after)
-}
-
 func (w *writer) isHung(node int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -182,7 +170,7 @@ func (w *writer) isHung(node int) bool {
 func (w *writer) begin(hung int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.since, w.hung, w.gap, w.late, w.served = time.Now(), hung, 0, 0, map[string]bool{}
+	w.since, w.hung, w.gap, w.served = time.Now(), hung, 0, map[string]bool{}
 }
 
 // whole tells whether each partition took a write that began after the measurement did.
@@ -202,9 +190,9 @@ func (w *writer) lastDelay() time.Time {
 	return w.delayed
 }
 
-// result is the longest time without an acknowledged write, and until a reply.
-func (w *writer) result() (gap, late time.Duration) {
+// longestGap returns the longest time without an acknowledged write.
+func (w *writer) longestGap() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return max(w.gap, time.Since(w.last)), w.late
+	return max(w.gap, time.Since(w.last))
 }
