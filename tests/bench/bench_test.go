@@ -127,15 +127,24 @@ func TestHeadlineQuotesTheRecommendedSetupFailoversAndTheWeakestPatterns(t *test
 		"| a | 0.7 s | 2.2 s | 0 | 1,877 | 586 |\n| b | 0.1 s | 3.0 s | 0 | 0 | 0 |\n\n| other | 9 | 9 | 9 | 9 |\n"
 	var r report
 	for pattern, v := range map[string]float64{"a": 0.6, "b": 0.8, "c": 0.4, "d": 0.5} {
-		for shape, ratio := range map[string]float64{onePartition.name: v, sixNodes.name: v / 100, colocatedName: v / 2} {
+		for shape, ratio := range map[string]float64{onePartition.name: v, sixNodes.name: v / 2, sixNodesSplit.name: v / 100} {
 			r.Rows = append(r.Rows, row{Chapter: librariesChapter, What: pattern + shapeSeparator + shape, Ratio: ratio})
 		}
 	}
-	for setup, cores := range map[string]float64{ourSetup: 0.83, "Redis 8": 0.62, "Valkey 9": 0.61, "Redis 8" + separateSuffix: 0.46} {
+	for setup, cores := range map[string]float64{ourSetup: 0.83, splitSetup: 0.91, "Redis 8": 0.62, "Valkey 9": 0.61, "Redis 8" + separateSuffix: 0.46} {
 		r.Rows = append(r.Rows, row{Chapter: productionChapter, What: setup, Unit: coresUnit, Ours: cores, Best: "Redis 8"})
 	}
+	for deployment, latency := range map[string]float64{onePartition.name: 2.42, onLeader: 1.26, asyncRival: 0.07} {
+		r.Rows = append(r.Rows, row{Chapter: distanceChapter, What: delayName(libraryDelay) + shapeSeparator + deployment, Unit: setMedianUnit, Ours: latency})
+	}
+	r.Capacity = &capacityReport{Results: []capacityResult{{Keys: 100}, {Label: threeReplicas.label, Keys: 75}, {Label: splitCache.label, Keys: 110}}}
+
 	got, err := r.headline(reliability)
-	for _, want := range []string{"| 0.83 | 0.62 | 0.46 |", "in 0.1 to 0.7 s and\nlost 0 ack", "2.2 to 3.0 s and lost 0 to 1,877, or 0 to 586 with", "0.40× (c) on three nodes", "0.004× (c) on six nodes", "six nodes is 0.20× (c)"} {
+	for _, want := range []string{
+		"| 0.83 | 0.91 | 0.62 | 0.46 |", "in 0.1 to 0.7 s and\nlost 0 ack", "2.2 to 3.0 s and lost 0 to 1,877, or 0 to 586 with",
+		"0.40× (c) on three nodes and 0.20× (c) on six", "it is 0.004× (c)", "1.3 to 2.4 ms, against 0.1 ms",
+		"database 0 holds 0.75×", "holds NaN×, or 1.10× after a split",
+	} {
 		if err != nil || !strings.Contains(got, want) {
 			t.Errorf("error %v; want %q in:\n%s", err, want, got)
 		}

@@ -7,7 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"sync"
 
 	"github.com/cachedserver/cached/internal/test/peer"
@@ -23,7 +23,7 @@ type capacityOptions struct {
 
 func (o *capacityOptions) registerFlags() {
 	flag.StringVar(&o.corpus, "corpus", "", "capacity: `directories` with HTML files, package.json files and uncompressed Debian Packages files, separated as in PATH")
-	flag.IntVar(&o.ramMiB, "ram", 1650, "capacity: total RSS of each deployment, in `MiB`")
+	flag.IntVar(&o.ramMiB, "ram", 1200, "capacity: total RSS of each deployment, in `MiB`")
 }
 
 // capacityReport compares deployments that have the same total RAM.
@@ -33,12 +33,22 @@ type capacityReport struct {
 	Results      []capacityResult // the first is the baseline
 }
 
-// capacityResult describes one deployment and its measurements.
-type capacityResult struct {
-	Label       string
-	Replicas    int // of a cached cluster; 0 for Redis
-	Compression bool
+// capacitySetup is a deployment of the capacity chapter. The zero value is Redis with one replica.
+type capacitySetup struct {
+	label                     string
+	cache, split, compression bool // cache means that the keys are in a cache database
+}
 
+var (
+	threeReplicas   = capacitySetup{label: "Database 0, three replicas"}
+	unsplitCache    = capacitySetup{label: "Cache database", cache: true}
+	splitCache      = capacitySetup{label: "Cache database, split", cache: true, split: true}
+	compressedCache = capacitySetup{label: "Cache database, split, compression", cache: true, split: true, compression: true}
+)
+
+// capacityResult holds the measurements of one deployment.
+type capacityResult struct {
+	Label        string
 	MaxmemoryMiB float64 // of each process
 	RSSMiB       float64 // the highest sum over all processes
 	Keys         int64
@@ -58,13 +68,14 @@ func (b *bench) capacity() error {
 		return err
 	}
 	w := newCorpusWorkload(c, workingSetFactor*int64(b.equalRAM.ramMiB)<<20)
-	results := []capacityResult{{}, {Replicas: 3}, {Replicas: 2}, {Replicas: 2, Compression: true}}
+	setups := []capacitySetup{{}, threeReplicas, unsplitCache, splitCache, compressedCache}
+	results := make([]capacityResult, len(setups))
 	errs, slots := make([]error, len(results)), make(chan struct{}, max(1, b.full.parallel))
 	var running sync.WaitGroup
 	for i := len(results) - 1; i >= 0; i-- { // the slowest runs start first
 		slots <- struct{}{}
 		running.Go(func() {
-			if err := b.measureCapacity(w, &results[i]); err != nil {
+			if err := b.measureCapacity(w, setups[i], &results[i]); err != nil {
 				errs[i] = fmt.Errorf("%s: %w", results[i].Label, err)
 			}
 			<-slots
@@ -78,23 +89,30 @@ func (b *bench) capacity() error {
 	return err
 }
 
-// startCapacity starts the deployment that r describes, and sets its label.
-func (b *bench) startCapacity(r *capacityResult) (target, error) {
-	if r.Replicas == 0 {
+// startCapacity starts a deployment, and returns its label.
+func (b *bench) startCapacity(s capacitySetup) (t target, label string, err error) {
+	if s == (capacitySetup{}) {
 		bin, label, err := findCurrent("Redis")
-		if err != nil {
-			return target{}, err
+		if err == nil {
+			t, err = rival{bin: bin, label: label}.replicated(1, 0, "--maxmemory-policy", "allkeys-lfu")
 		}
-		r.Label = label + ", primary and replica"
-		return rival{bin: bin, label: label}.replicated(1, 0, "--maxmemory-policy", "allkeys-lfu")
+		return t, label + ", primary and replica", err
 	}
-	r.Label = fmt.Sprintf("Three nodes, `replicas %d`", r.Replicas)
-	settings := []string{"--replicas", strconv.Itoa(r.Replicas), "--maxmemory-policy", ourPolicy,
-		"--maxmemory", fmt.Sprintf("%dmb", b.equalRAM.ramMiB/3)}
-	if r.Compression {
-		r.Label, settings = r.Label+", compression", append(settings, "--value-compression", "yes")
+
+	settings := []string{"--maxmemory-policy", ourPolicy}
+	if s.cache {
+		settings = []string{"--evict-db", cacheDB}
 	}
-	return b.threeNodes(0, settings...)
+	if s.compression {
+		settings = append(settings, "--value-compression", "yes")
+	}
+	// Strict order would run a pipeline's writes to different partitions one after another. It stores nothing per key.
+	settings = append(settings, "--strict-keys", "", "--maxmemory", fmt.Sprintf("%dmb", b.equalRAM.ramMiB/3))
+
+	shape := onePartition
+	shape.split = s.split
+	t, err = b.startShape(shape, 0, settings...)
+	return t, s.label, err
 }
 
 // corpusWorkload has keys with Zipf popularity, whose values alternate between JSON and HTML.
@@ -131,11 +149,21 @@ func (c *capacityReport) violations() (missed []string) {
 		if math.Abs(r.RSSMiB/float64(c.RAMMiB)-1) > rssTolerance {
 			missed = append(missed, fmt.Sprintf("%s: the total RSS is %.0f MiB instead of %d MiB", r.Label, r.RSSMiB, c.RAMMiB))
 		}
-		if r.Replicas == 2 && r.Compression && r.Keys < 2*c.Results[0].Keys {
+		if r.Label == compressedCache.label && r.Keys < 2*c.Results[0].Keys {
 			missed = append(missed, r.Label+": holds less than twice as many keys as Redis")
 		}
 	}
 	return missed
+}
+
+// relativeKeys returns the keys of a deployment divided by those of the baseline, or NaN if it has not been measured.
+func (c *capacityReport) relativeKeys(label string) float64 {
+	if c != nil {
+		if i := slices.IndexFunc(c.Results, func(r capacityResult) bool { return r.Label == label }); i >= 0 {
+			return float64(c.Results[i].Keys) / float64(c.Results[0].Keys)
+		}
+	}
+	return math.NaN()
 }
 
 func (c *capacityReport) markdown() string {
@@ -147,7 +175,7 @@ func (c *capacityReport) markdown() string {
 		t.set(r.Label, "`maxmemory`, MiB", fmt.Sprintf("%.0f", r.MaxmemoryMiB))
 		t.set(r.Label, "Total RSS, MiB", fmt.Sprintf("%.0f", r.RSSMiB))
 		t.set(r.Label, "Keys held", number(float64(r.Keys)))
-		t.set(r.Label, "Keys relative to Redis", fmt.Sprintf("%.2f×", float64(r.Keys)/float64(c.Results[0].Keys)))
+		t.set(r.Label, "Keys relative to Redis", times(c.relativeKeys(r.Label)))
 		t.set(r.Label, "Hit ratio, %", fmt.Sprintf("%.1f", r.HitPercent))
 	}
 	return t.markdown() + fmt.Sprintf("\nEach deployment had %d MiB of RAM in total. The workload used %s keys. Their values were taken from %s.\n",

@@ -20,16 +20,20 @@ const (
 // capacityRun replays a workload against a deployment whose total RSS must match a budget.
 type capacityRun struct {
 	deployment
-	compression       bool
+	capacitySetup
 	budget, maxmemory int64 // bytes for all processes; for each process
 
 	peakRSS, meanKeys int64 // of the last call of replay
 }
 
-func (b *bench) measureCapacity(w corpusWorkload, result *capacityResult) (err error) {
-	r := capacityRun{compression: result.Compression, budget: int64(b.equalRAM.ramMiB) << 20}
+func (b *bench) measureCapacity(w corpusWorkload, s capacitySetup, result *capacityResult) (err error) {
+	start := time.Now()
+	r := capacityRun{capacitySetup: s, budget: int64(b.equalRAM.ramMiB) << 20}
 	r.client = lookaside{next: w.start(), depth: capacityDepth, values: w.values}
-	if r.servers, err = b.startCapacity(result); err != nil {
+	if s.cache {
+		r.client.db = cacheDB
+	}
+	if r.servers, result.Label, err = b.startCapacity(s); err != nil {
 		return err
 	}
 	defer r.close()
@@ -52,7 +56,7 @@ func (b *bench) measureCapacity(w corpusWorkload, result *capacityResult) (err e
 	result.Keys, result.HitPercent = r.meanKeys, r.client.takeHitPercent()
 	result.Errors, result.FirstError = r.client.errors, r.client.firstError
 	cpu, _, err := r.servers.cpuSince(nil)
-	say("%+v (server CPU %.0f s)", *result, cpu.Seconds())
+	say("%+v (%.0f s, server CPU %.0f s)", *result, time.Since(start).Seconds(), cpu.Seconds())
 	return err
 }
 
@@ -60,10 +64,15 @@ func (b *bench) measureCapacity(w corpusWorkload, result *capacityResult) (err e
 // It approaches the budget from below, because lowering Redis's maxmemory does not lower its RSS.
 func (r *capacityRun) warmUp() error {
 	processes := int64(len(r.servers.nodes))
-	r.maxmemory = r.budget / processes * 3 / 4
-	if r.servers.cluster != nil {
-		r.maxmemory = r.budget/processes - rssAllowanceMiB<<20
+	holders := processes // of keys
+	if r.cache && !r.split {
+		holders = 2
 	}
+	r.maxmemory = r.budget / holders * 3 / 4
+	if r.servers.cluster != nil {
+		r.maxmemory = (r.budget - processes*rssAllowanceMiB<<20) / holders
+	}
+
 	var evictedBefore int64
 	for period := 1; period <= maxWarmPeriods; period++ {
 		for _, c := range r.client.conns {
@@ -86,7 +95,7 @@ func (r *capacityRun) warmUp() error {
 			return nil
 		}
 		if evicted > evictedBefore {
-			r.maxmemory += unused / processes * 3 / 4
+			r.maxmemory += unused / holders * 3 / 4
 		}
 		evictedBefore = evicted
 	}

@@ -36,13 +36,3 @@ func TestCorpusHoldsDistinctValues(t *testing.T) {
 		}
 	}
 }
-
-func TestFootprintSeparatesFixedOverhead(t *testing.T) {
-	f := footprint{
-		total:     [3]int64{2 << 20, 2<<20 + 50*smallKeys, 3<<20 + 100*smallKeys},
-		anonymous: [3]int64{0, 1<<20 + 50*smallKeys, 1<<20 + 100*smallKeys},
-	}
-	if f.perKey() != 50 || f.fixedMiB() != 3 {
-		t.Errorf("%g bytes per key and %g MiB, want 50 and 3", f.perKey(), f.fixedMiB())
-	}
-}

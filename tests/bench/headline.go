@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// headline returns the README's table, which is about the recommended setup, and a paragraph about other setups. A result
-// that has not been measured appears as NaN.
+// headline returns the README's comparison: a table about the recommended setup, a paragraph about other setups, and the
+// cases in which Redis is better. A result that has not been measured appears as NaN.
 func (r *report) headline(reliability string) (string, error) {
 	faults, err := failoverSummary(reliability)
 	if err != nil {
@@ -30,14 +30,16 @@ func (r *report) headline(reliability string) (string, error) {
 		{"RAM, all servers, MiB", ramUnit, whole},
 		{"Disk writes per server, MB/s", diskRateUnit, number},
 	} {
-		for _, column := range [][2]string{{"`cached`", ourSetup}, {"One Redis deployment", redis}, {"Separate Redis for the cache", redis + separateSuffix}} {
+		for _, column := range [][2]string{
+			{"`cached`", ourSetup}, {"After `cached split`", splitSetup}, {"One Redis deployment", redis}, {"Separate Redis for the cache", redis + separateSuffix},
+		} {
 			t.set(line.title, column[0], line.format(r.find(productionChapter, column[1], line.unit).Ours))
 		}
 	}
 
 	intro := fmt.Sprintf("[One web application](%s#production-setup) runs on the recommended setup, and on %s with the same TLS and persistence.\n"+
-		"Memory is full, and all servers share %d cores. A separate Redis for the cache needs no persistence.\n", manualPage, redis, r.Runs[productionChapter].Machine.Cores)
-	return intro + t.markdown() + faults + r.weakestResults(), nil
+		"Memory is full, and all servers share %d cores. A split spreads the cache from two nodes over all three. A separate Redis for the cache needs no persistence.\n", manualPage, redis, r.Runs[productionChapter].Machine.Cores)
+	return intro + t.markdown() + faults + r.weakestResults() + r.casesForRedis(), nil
 }
 
 // failoverSummary quotes the comparison with Sentinel from the reliability page.
@@ -83,9 +85,29 @@ func (r *report) weakestResults() string {
 		return fmt.Sprintf("%s (%s)", times(w.Ratio), strings.TrimSuffix(w.What, shapeSeparator+shape))
 	}
 	return fmt.Sprintf("When Redis also waits for a replica, the lowest relative throughput of any [application pattern](%s#application-patterns)\n"+
-		"is %s on three nodes and %s on six nodes after a split. With [colocated prefixes](docs/operate/colocation.md), the lowest on\n"+
-		"six nodes is %s.\n",
-		manualPage, weakest(onePartition.name), weakest(sixNodes.name), weakest(colocatedName))
+		"is %s on three nodes and %s on six. After a split of database 0 without colocation, it is %s.\n",
+		manualPage, weakest(onePartition.name), weakest(sixNodes.name), weakest(sixNodesSplit.name))
+}
+
+func (r *report) casesForRedis() string {
+	const text = `
+**Redis is the better choice** in these cases:
+
+- You can afford to lose recent writes, and want the lowest CPU cost or write latency. With
+  [%[2]s](%[1]s#network-delay), a write takes %.1[3]f to %.1[4]f ms, against %.1[5]f ms.
+- You want the most durable keys for your RAM. At [equal total RAM](%[1]s#capacity-at-equal-total-ram), database 0 holds %[6]s as many keys as
+  Redis with one replica. The cache holds %[7]s, or %[8]s after a split.
+- Your replicas are in different regions, because every write waits for a round trip.
+- You need modules other than JSON and Bloom filters.
+- You need years of production history. Our evidence comes from fault-injection tests.
+`
+	delay := delayName(libraryDelay)
+	write := func(deployment string) float64 {
+		return r.find(distanceChapter, delay+shapeSeparator+deployment, setMedianUnit).Ours
+	}
+	keys := func(s capacitySetup) string { return times(r.Capacity.relativeKeys(s.label)) }
+	return fmt.Sprintf(text, manualPage, delay, write(onLeader), write(onePartition.name), write(asyncRival),
+		keys(threeReplicas), keys(unsplitCache), keys(splitCache))
 }
 
 // numericColumn returns the counts or seconds below a heading in a table of the reliability page.

@@ -14,7 +14,7 @@ const (
 )
 
 // libraryShapes colocates the keys that the transactions, two-key scripts and queues of libraryPatterns use.
-var libraryShapes = []clusterShape{onePartition, sixteenPartitions, sixNodes, colocated("session: user: job: finished cart: updates queue")}
+var libraryShapes = []clusterShape{onePartition, sixNodes, sixNodesSplit, colocated("session: user: job: finished cart: updates queue")}
 
 // libraries measures the command sequences of common libraries, with a delay between the servers.
 func (b *bench) libraries() error {

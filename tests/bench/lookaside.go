@@ -22,7 +22,8 @@ var valueBytes = []byte(filler[:maxValue] + "\r\n")
 // Successive batches go to different nodes.
 type lookaside struct {
 	conns  []*peer.Client
-	turn   int // index of the current batch's connection
+	turn   int    // index of the current batch's connection
+	db     string // "" for database 0
 	next   func() request
 	depth  int               // GETs in a batch; 0: batchSize
 	values map[string][]byte // by key, ending with CRLF; other keys get filler
@@ -47,6 +48,11 @@ func (l *lookaside) connect(nodes []*peer.Process) error {
 			return err
 		}
 		l.conns = append(l.conns, c)
+		if l.db != "" {
+			if _, err := c.Do("SELECT", l.db); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ const (
 
 	// The names of the rows. A baseline with one deployment has the label of its rival.
 	ourSetup       = "`cached init --evict-db 1`"
+	splitSetup     = "The same after `cached split`"
 	separateSuffix = ", two deployments"
 )
 
@@ -64,13 +65,21 @@ func (b *bench) production() error {
 	return nil
 }
 
-// startSetups starts and fills cached, each rival, and two deployments of the first rival.
+// startSetups starts and fills cached before and after a split, each rival, and two deployments of the first rival.
 func (b *bench) startSetups(s *scratch) (setups []*setup, err error) {
 	at, err := initSite(s, b.cached, productionMemoryMiB)
 	if err != nil {
 		return nil, err
 	}
-	starts := []func([]*disk) (*setup, error){func(d []*disk) (*setup, error) { return at.startCached(b.cached, d) }}
+	second, err := initSite(s, b.cached, productionMemoryMiB)
+	if err != nil {
+		return nil, err
+	}
+
+	starts := []func([]*disk) (*setup, error){
+		func(d []*disk) (*setup, error) { return at.startCached(b.cached, d) },
+		func(d []*disk) (*setup, error) { return second.startSplit(b.cached, d) },
+	}
 	for _, r := range b.rivals {
 		starts = append(starts, func(d []*disk) (*setup, error) { return at.startShared(r, d) })
 	}
@@ -111,9 +120,9 @@ func startSetup(s *scratch, start func([]*disk) (*setup, error)) (p *setup, err 
 	return p, nil
 }
 
-// addProductionRows compares each setup with the second one, which is the first rival.
+// addProductionRows compares each setup with the third one, which is the first rival.
 func (b *bench) addProductionRows(names []string, turns [][]turn) {
-	const baseline = 1
+	const baseline = 2
 	theirs := summarize(turns[baseline]...)
 	for i, name := range names {
 		ours := summarize(turns[i]...)

@@ -17,7 +17,7 @@ import (
 
 // The data of the web application.
 const (
-	storeDB, pagesDB = "0", "1"
+	storeDB, pagesDB = "0", cacheDB
 
 	hotPages     = 4000
 	newPageShare = 0.15 // of the page reads

@@ -3,15 +3,19 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/internal/test/port"
 )
@@ -37,7 +41,7 @@ func initSite(s *scratch, binary string, memoryMiB int) (*site, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := &site{scratch: s, root: filepath.Join(s.dir, "prod"), port: strconv.Itoa(client), sentinel: strconv.Itoa(sentinel), memory: fmt.Sprint(memoryMiB, "mb")}
+	at := &site{scratch: s, root: filepath.Join(s.dir, fmt.Sprint("prod", client)), port: strconv.Itoa(client), sentinel: strconv.Itoa(sentinel), memory: fmt.Sprint(memoryMiB, "mb")}
 	err = shell(`"$@"`, binary, "init", at.root, "--hosts", strings.Join(productionHosts, ","), "--evict-db", pagesDB,
 		"--maxmemory", at.memory, "--port", at.port, "--sentinel-port", at.sentinel)
 	if err != nil {
@@ -150,6 +154,32 @@ func (s *site) startCached(binary string, disks []*disk) (*setup, error) {
 			return err
 		}
 		return p.findMaster() // the nodes choose a master for Sentinel clients only after they are ready
+	})
+}
+
+// startSplit is startCached followed by `cached split`. It waits until the replicas have moved.
+func (s *site) startSplit(binary string, disks []*disk) (*setup, error) {
+	p, err := s.startCached(binary, disks)
+	if err != nil {
+		return nil, err
+	}
+	p.name = splitSetup
+	if err := shell(`"$1" split --yes --profile "$2"`, binary, s.root); err != nil {
+		return nil, err
+	}
+
+	return p, p.await(func() error {
+		// The exit status is not 0 while the cluster is degraded, so only the output counts.
+		out, _ := exec.Command(binary, "status", "--output", "json", "--profile", s.root).Output()
+		var status cluster.Status
+		if err := json.Unmarshal(out, &status); err != nil {
+			return fmt.Errorf("cached status: %w", err)
+		}
+		moving := len(status.Moves) > 0 || slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return n.Replicas != n.Wanted })
+		if c := status.Cache; c == nil || c.Count == 1 || c.Healthy < c.Count || moving {
+			return fmt.Errorf("the split cache has not settled: %s", out)
+		}
+		return nil
 	})
 }
 

@@ -17,7 +17,7 @@ func TestProductionTableKeepsTheRoundWithASnapshot(t *testing.T) {
 	snapshot.disk, snapshot.space = diskWrites{320e6, 2000}, 300<<20
 
 	var b bench
-	b.addProductionRows([]string{"ours", "Redis"}, [][]turn{{calm, snapshot, calm}, {calm, calm, calm}})
+	b.addProductionRows([]string{"ours", "split", "Redis"}, [][]turn{{calm, snapshot, calm}, {snapshot}, {calm, calm, calm}})
 	got := b.report.tables(productionChapter)
 	for _, want := range []string{
 		"| ours | 5,800 | 0.60 (1.20×) | 0.40 (1.33×) | 90.0 (45.00×) | 90.0 (45.00×) | 2.00 (2.00×) |",

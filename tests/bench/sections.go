@@ -22,14 +22,15 @@ Most measurements are repeated in several rounds, with the servers in a differen
 	"`cached`" + `. The number in parentheses is the median of its ratios to the baseline. A cell such as "120 vs 180" means 120 for ` + "`cached`" + ` and 180 for the baseline. ` +
 	`CPU time is the user and system time of all server threads.
 
-Unless a section says otherwise, clients connect to all nodes without TLS, keys have no hash tags, and the baseline of a cluster is a primary with two asynchronous replicas. ` +
+Unless a section says otherwise, clients connect to all nodes without TLS, keys are in database 0 and have no hash tags, and the baseline of a cluster is a primary with two asynchronous replicas. ` +
 	`The tables use these clusters:
 
 | Name | Configuration |
 |---|---|
 ` + "| three nodes | `partitions auto`, which means one partition, and a cluster bus that `cluster-secret` encrypts. There is no WAL. |\n" +
 	`| 16 partitions | Three nodes with 16 partitions and an unencrypted bus. |
-| six nodes | The settings of *three nodes*, after the split into 16 partitions. |
+| six nodes | The settings of *three nodes*, and a cache database as in the recommended setup. Growth has split only the cache, so database 0 has one partition. |
+| six nodes, split | Six nodes without a cache database, whose database 0 has [split](../operate/deployment.md#the-split) into 16 partitions. |
 | six nodes, colocated | The same, with [colocated prefixes](../operate/colocation.md) for the keys of transactions, scripts and queues. |
 
 All nodes share the same cores, so the rates do not show how a cluster scales over several machines. Size each node by the CPU time of the *busiest node*. ` +
@@ -57,6 +58,7 @@ var sections = []section{
 		method: "One [web application](../../tests/bench/WORKLOADS.md#production) caches pages, keeps 20,000 sessions and queues jobs, over TLS. " +
 			"Each server has `maxmemory 256mb`, which the pages fill, and a disk of 125 MB/s and 3,000 IOPS. " +
 			"`cached` runs on three nodes as `cached init --evict-db 1` configures them, and its clients use the master that Sentinel names. " +
+			"Two nodes store the cache, or all three after a split. " +
 			"Redis and Valkey each have a primary, two replicas and an AOF. *Two deployments* uses those three servers only for sessions and jobs, " +
 			"and adds a primary and a replica without persistence for the pages.\n\n" +
 			"The results cover all rounds together, and the ratios are to the single Redis deployment. The disk columns are per server.",
@@ -104,13 +106,13 @@ var sections = []section{
 		chapters: []string{oneAddressChapter, spreadChapter},
 		notes: "A write costs more than in Redis, because `cached` waits for a majority of the replicas. " +
 			"A script is slowest when its keys have leaders on different nodes, because it needs round trips between them. " +
-			"Three nodes with 16 partitions avoid that by [gathering their leaders](../start/concepts.md#leaders-follow-the-traffic) on one node, whereas six nodes need colocation.\n\n" +
+			"Three nodes with 16 partitions avoid that by [gathering their leaders](../start/concepts.md#leaders-follow-the-traffic) on one node, which six nodes cannot do after a split.\n\n" +
 			"With only 50 requests in flight, six nodes batch little work. [More hosts](#more-hosts) shows their lower cost under a load that grows with the cluster.",
 	},
 	{
 		title: "More hosts",
 		method: "The table shows the CPU time of the busiest host in microseconds per request, with 64 requests in flight per host, or 16 for 20 keys. " +
-			"The baseline is Redis Cluster with a primary and two replicas on each host. A *plain client* uses the client port of any node, " +
+			"Six and twelve hosts have split into 16 partitions. The baseline is Redis Cluster with a primary and two replicas on each host. A *plain client* uses the client port of any node, " +
 			"and a *cluster client* sends each key to its leader.",
 		chapters: []string{scalingChapter},
 		notes:    "If a number halves, the cluster can serve twice as many requests. [Sizing](../operate/sizing.md#cpu) explains the differences between the clients.",
@@ -120,7 +122,8 @@ var sections = []section{
 		method: "These workloads are the [command sequences of common libraries](../../tests/bench/WORKLOADS.md#libraries), on 48 connections. " +
 			"Packets between servers are delayed by 0.5 ms in each direction. The baseline's clients send `WAIT 1` with their writes, so that both systems wait for a replica.",
 		chapters: []string{librariesChapter},
-		notes: "On six nodes, no node has a replica of every partition, so transactions and scripts need extra round trips unless their keys are colocated. " +
+		notes: "By default, database 0 stays in one partition on six nodes, and more requests are forwarded to its leader. " +
+			"After it has split, no node has a replica of every partition, so transactions and scripts need extra round trips unless their keys are colocated. " +
 			"The colocation rules cover the session, the script on two keys, the WATCH transaction and the queue.",
 	},
 	{
@@ -148,19 +151,6 @@ var sections = []section{
 		notes: "Each write takes a round trip between nodes, and a second one if it is forwarded to the leader. Followers answer most reads [locally](../develop/consistency.md#local-reads). " +
 			"The asynchronous baseline replies before it replicates, so a failover can lose its acknowledged writes.",
 	},
-	{
-		title:    "Idle nodes",
-		method:   "The servers are empty, and their clients send nothing. The baseline of one node is a standalone server.",
-		chapters: []string{idleChapter},
-		notes:    "The nodes of a cluster exchange heartbeats even when they are idle. The baseline does not include Sentinel processes.",
-	},
-	{
-		title: "Adding a node",
-		method: "A fourth node joins three nodes that have [split](../operate/deployment.md#grow-and-split), and the baseline adds a third replica. " +
-			"The servers hold 100 MB in values of 1 KB, and receive 5,000 requests per second with 10 % SETs. A join lasts from the start of the new process until it has its data.",
-		chapters: []string{joinChapter},
-		notes:    "The new node receives three quarters of the data, and the new replica all of it. Both compete with the other servers for the same cores.",
-	},
 	toolsSection,
 	{
 		title:    "Strict order",
@@ -179,7 +169,7 @@ var sections = []section{
 		title: "Memory per key",
 		method: "Key names have about 20 bytes. The row for a full cache compares three nodes with Redis and two replicas, at `maxmemory 512mb`, and includes all overhead. " +
 			"The other rows are for a standalone node.",
-		chapters: []string{"perkey", smallChapter},
+		chapters: []string{perKeyChapter},
 		notes:    "The memory per key varies with the number of keys, because hash tables grow in steps.",
 	},
 	{
@@ -190,10 +180,12 @@ var sections = []section{
 		notes:    "The high request rate puts Redis at a disadvantage, because Redis tracks access times only coarsely.",
 	},
 	{
-		title:    "Capacity at equal total RAM",
-		method:   "The benchmark adjusts `maxmemory` until each deployment's total RSS is the same, and counts the keys that fit. Half of the keys hold JSON, and half hold HTML.",
+		title: "Capacity at equal total RAM",
+		method: "The benchmark adjusts `maxmemory` until each deployment's total RSS is the same, and counts the keys that fit. Half of the keys hold JSON, and half hold HTML. " +
+			"`cached` runs on three nodes, and its cache database has two replicas, as `cached init --evict-db 1` creates it.",
 		chapters: []string{capacityChapter},
-		notes: "The clusters have 16 partitions. HTML compresses especially well, and the [gain for JSON alone](../operate/memory.md#value-compression) is smaller, " +
+		notes: "Before a split, the third node stores none of the cache and uses almost no RAM. On three equal hosts, only a split puts that RAM to use. " +
+			"HTML compresses especially well, and the [gain for JSON alone](../operate/memory.md#value-compression) is smaller, " +
 			"so measure your own data before you rely on compression.",
 	},
 }

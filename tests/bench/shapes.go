@@ -16,26 +16,27 @@ type clusterShape struct {
 	name     string
 	nodes    int
 	settings []string
-	split    bool // the partition of partitions auto is split before the measurement
+	split    bool // the cache is split before the measurement, or the durable data if there is no cache database
 }
 
 var (
 	onePartition      = clusterShape{name: "three nodes", nodes: 3, settings: []string{"--partitions", "auto", "--cluster-secret", secret.New().Text()}}
 	sixteenPartitions = clusterShape{name: "16 partitions", nodes: 3, settings: []string{"--partitions", "16"}}
-	sixNodes          = clusterShape{name: "six nodes", nodes: 6, settings: onePartition.settings, split: true}
+	sixNodes          = clusterShape{name: "six nodes", nodes: 6, settings: append([]string{"--evict-db", cacheDB, "--appendonly", "no"}, onePartition.settings...), split: true}
+	sixNodesSplit     = clusterShape{name: "six nodes, split", nodes: 6, settings: onePartition.settings, split: true}
 )
 
 const (
-	colocatedName = "six nodes, colocated"
-	oneNodeName   = "one node"
+	cacheDB     = "1"
+	oneNodeName = "one node"
 	// shapeSeparator separates the workload from the deployment in the name of a row.
 	shapeSeparator = " / "
 )
 
-// colocated returns sixNodes with colocation rules.
+// colocated returns sixNodesSplit with colocation rules.
 func colocated(prefixes string) clusterShape {
-	s := sixNodes
-	s.name, s.settings = colocatedName, append([]string{"--colocate", prefixes}, s.settings...)
+	s := sixNodesSplit
+	s.name, s.settings = "six nodes, colocated", append([]string{"--colocate", prefixes}, s.settings...)
 	return s
 }
 
@@ -52,10 +53,10 @@ func (b *bench) startShape(s clusterShape, delay time.Duration, settings ...stri
 	return t, nil
 }
 
-// split splits a cluster unless it has split by itself, and waits until it has settled.
+// split splits the kind of partition that growth splits, unless it has split by itself, and waits until the cluster has settled.
 func split(c *testcluster.Cluster) error {
 	err := c.Await("the split", testcluster.Timeout, func(n *testcluster.Node) error {
-		if s, err := n.Status(); err != nil || s.Count > 1 {
+		if s, err := n.Status(); err != nil || s.Count > 1 || s.Cache != nil && s.Cache.Count > 1 {
 			return err
 		}
 		_, err := n.Do("NODE", "SPLIT")

@@ -10,7 +10,7 @@ type layout struct {
 	entryNodes int
 }
 
-var layouts = []layout{{onePartition, 3}, {sixteenPartitions, 3}, {sixNodes, 6}, {colocated("key: other:"), 6}, {sixNodes, 1}}
+var layouts = []layout{{onePartition, 3}, {sixteenPartitions, 3}, {sixNodesSplit, 6}, {sixNodesSplit, 1}}
 
 func (l layout) loads() []commandLoad {
 	single, mget, script := keyspace.getAndSet(1), multiKey(10).with("MGET [ key:$k ]"), twoKeyScript()
@@ -36,9 +36,6 @@ func (b *bench) spread() error {
 // compareLayouts compares each layout with the baselines, and with the same layout of another build unless that is nil.
 func (b *bench) compareLayouts(baselines lineup, other *bench) error {
 	for _, l := range layouts {
-		if other != nil && l.name == colocatedName {
-			continue // the other build may not have this setting
-		}
 		if !slices.ContainsFunc(l.loads(), func(c commandLoad) bool { return b.timed.selects(c.name()) }) {
 			continue
 		}

@@ -69,7 +69,7 @@ func (b *bench) webTier() error {
 	if err := b.compareWebSetting(fullMemory, onePartition); err != nil {
 		return err
 	}
-	return b.compareWebSetting(webSetting{data: webKeys, loads: []webLoad{typicalLoad}}, sixteenPartitions, sixNodes)
+	return b.compareWebSetting(webSetting{data: webKeys, loads: []webLoad{typicalLoad}}, sixNodesSplit)
 }
 
 func (b *bench) compareWebSetting(s webSetting, shapes ...clusterShape) error {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -82,20 +81,20 @@ func (p *endpoint) runWarmWeb(s webSetting, l webLoad, warmUp, d time.Duration) 
 		warmUp /= 10 // only a cluster adapts to its traffic
 	}
 	if warmUp > 0 {
-		if _, err := p.runWeb(context.Background(), s, l, warmUp); err != nil {
+		if _, err := p.runWeb(s, l, warmUp); err != nil {
 			return webResult{}, fmt.Errorf("warm-up: %w", err)
 		}
 	}
-	return p.runWeb(context.Background(), s, l, d)
+	return p.runWeb(s, l, d)
 }
 
-// runWeb sends a workload for d, or until ctx is done.
-func (p *endpoint) runWeb(ctx context.Context, s webSetting, l webLoad, d time.Duration) (webResult, error) {
+// runWeb sends a workload for d.
+func (p *endpoint) runWeb(s webSetting, l webLoad, d time.Duration) (webResult, error) {
 	if p.web.expander.load.size != s.data.size {
 		p.web.expander.value = nil
 	}
 	p.web.expander.load = s.data
-	w := &webRun{load: l, set: webOverwrite, webEncoder: &p.web, wait: p.waits, stop: ctx.Done()}
+	w := &webRun{load: l, set: webOverwrite, webEncoder: &p.web, wait: p.waits}
 	if s.full {
 		w.set = webInsert
 	}
@@ -127,9 +126,8 @@ type webEncoder struct {
 type webRun struct {
 	*webEncoder
 	load    webLoad
-	set     []string // the template of a SET
-	wait    bool     // send WAIT 1 with each SET
-	stop    <-chan struct{}
+	set     []string             // the template of a SET
+	wait    bool                 // send WAIT 1 with each SET
 	deck    []int                // the rest of a permutation of 0 to 99
 	elapsed func() time.Duration // since the start of the run
 
@@ -152,11 +150,6 @@ func (w *webRun) randomKind() int {
 
 // Next encodes a request of a random kind.
 func (w *webRun) Next(b *loadgen.Batch) bool {
-	select {
-	case <-w.stop:
-		return false
-	default:
-	}
 	template := webGet
 	if b.Tag = w.randomKind(); b.Tag == setRequest {
 		template = w.set
@@ -179,9 +172,6 @@ func (w *webRun) Answered(b *loadgen.Batch) {
 
 // Unsent records how long a request has waited so far, so that an overloaded server cannot hide its backlog.
 func (w *webRun) Unsent(due time.Duration) {
-	if due > w.elapsed() {
-		return // the run was stopped early
-	}
 	w.unsent++
 	kind := w.randomKind()
 	w.latencies[kind] = append(w.latencies[kind], w.elapsed()-due)

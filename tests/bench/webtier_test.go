@@ -20,7 +20,6 @@ func TestWebLatencyCountsFromTheScheduledTime(t *testing.T) {
 		requests = append(requests, string(b.Out))
 	}
 	w.Unsent(time.Millisecond)
-	w.Unsent(time.Second) // not due yet
 	if len(slices.Compact(slices.Sorted(slices.Values(requests)))) != 3 || !strings.Contains(requests[0], "\r\n$200\r\n") {
 		t.Errorf("got requests %q, want SETs of three keys with 200-byte values", requests)
 	}

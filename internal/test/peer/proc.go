@@ -52,9 +52,6 @@ func (p *Process) ResetPeakRSS() error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", p.Pid()), []byte("5"), 0)
 }
 
-// AnonymousRSS returns the resident memory that no file backs, in bytes.
-func (p *Process) AnonymousRSS() (int64, error) { return p.statusBytes("RssAnon") }
-
 func (p *Process) statusBytes(field string) (int64, error) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	if err != nil {
