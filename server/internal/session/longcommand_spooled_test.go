@@ -37,11 +37,13 @@ func TestTheNumberOfArgumentsIsLimitedOnlyByBytes(t *testing.T) {
 	request := func(keys int) []byte {
 		return fmt.Appendf(nil, "*%d\r\n$6\r\nEXISTS\r\n%s", keys+1, strings.Repeat("$1\r\nk\r\n", keys))
 	}
-	c := dial(t, start(t, "--maxmemory", "64mb", "--dir", t.TempDir()))
+	c := dial(t, start(t, "--maxmemory", "256mb", "--dir", t.TempDir())) // its arguments and keys take 60 MB, which must not evict k
 	c.Expect("SET k 1", "OK")
 	c.Write(request(1_100_000))
 	c.AwaitReplies("(integer) 1100000")
 
+	c = dial(t, start(t, "--maxmemory", "64mb", "--dir", t.TempDir()))
+	c.Expect("SET k 1", "OK")
 	c.Write(request(3_000_000)) // its text would fit, but not the slices of its arguments
 	if got := string(c.Reply().Str); !strings.Contains(got, "exceeds the limit of") {
 		t.Fatalf("got %q, want an error that names the limit", got)

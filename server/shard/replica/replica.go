@@ -41,7 +41,8 @@ type Shared struct {
 // NewShared returns the services for the replicas of h.
 func NewShared(h *host.Host, rounds *host.Rounds, homes Homes, hooks Hooks) *Shared {
 	s := &Shared{Hooks: hooks, Speculations: noObserver{}, ExpiryDue: make(chan struct{}, 1), rounds: rounds, homes: homes}
-	s.node = fsm.Node{Engine: h.Engine, Table: h.Table, Settings: h.Settings, Slow: h.Slow, Cluster: h}
+	settings := func() *command.Settings { return h.Settings() } // tests replace the host's function
+	s.node = fsm.Node{Engine: h.Engine, Table: h.Table, Settings: settings, Slow: h.Slow, Cluster: h}
 	s.readers.New = func() any { return newReader(h) }
 	return s
 }
