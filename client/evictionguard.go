@@ -35,7 +35,7 @@ type evictionGuard struct {
 }
 
 const (
-	guardRetry   = 250 * time.Millisecond // after a temporary error
+	guardRetry   = 250 * time.Millisecond // after the first temporary error; it doubles up to guardRecheck
 	guardRecheck = 10 * time.Second       // a restarted server may have lost the rule
 )
 
@@ -87,7 +87,7 @@ func (g *evictionGuard) release(err error) {
 
 // run checks until it has a result, and schedules the next check.
 func (g *evictionGuard) run() {
-	for {
+	for pause := guardRetry; ; pause = min(2*pause, guardRecheck) {
 		err := g.check()
 		done := err == nil || errors.Is(err, ErrEvictable) || permanent(err)
 		switch {
@@ -110,7 +110,7 @@ func (g *evictionGuard) run() {
 			return
 		}
 		g.release(err)
-		if !sleep(g.c.life, guardRetry) {
+		if !sleep(g.c.life, pause) {
 			return
 		}
 	}
