@@ -71,6 +71,15 @@ func (l *leadership) campaign() {
 	g.setRaftTimeout(t.Heartbeat)
 }
 
+// backOffElections doubles the timeout of this candidate's next election, up to a limit. A voter stores the term and its
+// vote before it replies, so with a slow disk its vote would otherwise arrive after each election has been abandoned.
+// setRaftTimeout ends the backoff when there is a leader.
+func (g *Group) backOffElections() {
+	rc := g.raft().ReloadableConfig()
+	rc.ElectionTimeout = max(rc.ElectionTimeout, min(2*rc.ElectionTimeout, 4*g.opts.Timings.Election))
+	_ = g.raft().ReloadConfig(rc) // a longer timeout is always valid
+}
+
 // campaignRank counts the voters between a leader and this replica. A replica that is replaying its log comes
 // after all others, because clients would wait for the rest of the replay.
 func (g *Group) campaignRank(leader ServerID) (n int) {

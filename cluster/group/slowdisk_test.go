@@ -116,3 +116,51 @@ func TestALeaderCountsItselfOnlyWhenItsDiskHasTheEntry(t *testing.T) {
 		l.eventually("Raft counts", time.Second, func() bool { return lead.Counted() == lead.Last() })
 	})
 }
+
+// slowVotes takes 400 ms for each write of the election state while slow is set. A vote needs three such writes.
+type slowVotes struct {
+	raft.StableStore
+	slow atomic.Bool
+}
+
+func (s *slowVotes) wait() {
+	if s.slow.Load() {
+		time.Sleep(400 * time.Millisecond)
+	}
+}
+
+func (s *slowVotes) Set(key, value []byte) error {
+	s.wait()
+	return s.StableStore.Set(key, value)
+}
+
+func (s *slowVotes) SetUint64(key []byte, value uint64) error {
+	s.wait()
+	return s.StableStore.SetUint64(key, value)
+}
+
+func TestAnElectionSucceedsIfAVoteTakesLongerThanItsTimeout(t *testing.T) {
+	for slowOne := range 2 {
+		bubble(t, func(t *testing.T, l *lab) {
+			var all []*replica
+			votes := map[group.ServerID]*slowVotes{}
+			for _, node := range abc {
+				all = append(all, l.open(node, 1, ids(abc...), func(o *group.Options) {
+					store := raft.NewInmemStore()
+					votes[o.Local] = &slowVotes{StableStore: store}
+					o.Disk = &group.Disk{Log: store, Stable: votes[o.Local], Snapshots: raft.NewInmemSnapshotStore()}
+				}))
+			}
+			lead := l.leader(all)
+			l.must(all, op{Kind: "set", Key: "k", Value: "v"})
+			time.Sleep(time.Second) // both followers have the entry
+
+			survivors := others(all, lead)
+			votes[survivors[slowOne].id].slow.Store(true)
+			lead.kill()
+			l.eventually("a new leader", 30*time.Second, func() bool {
+				return slices.ContainsFunc(survivors, func(r *replica) bool { return r.Leads() != 0 })
+			})
+		})
+	}
+}

@@ -43,6 +43,9 @@ func (s *stable) SetUint64(key []byte, val uint64) error {
 	case old == val && (err == nil || val == 0): // at startup, Raft rewrites its term, or 0, and panics on an error
 		return nil
 	case bytes.Equal(key, keyCurrentTerm) && s.group.ready():
+		if s.group.raft().State() == raft.Candidate { // it has won the pre-vote, so a majority is reachable
+			s.group.backOffElections()
+		}
 		s.keepTerm(val)
 		return nil
 	}
