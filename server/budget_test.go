@@ -326,11 +326,13 @@ func TestMirroredValueIsCheckedBeforeDecompression(t *testing.T) {
 	call := newCall(srv)
 	call.Args, call.Out = bytes.Fields([]byte("MIRROR APPLY a 1 2 3 0 payload S2")), new(protocol.Writer)
 	call.Cmd, _ = srv.table.Resolve(call.Args)
+	//lint:ignore SA1019 mirrors send S2
 	call.Args[7] = s2.Encode(nil, make([]byte, 1e6))
 	var f command.Forecast
 	if srv.engine.Forecast(&f, call, true); f.Bytes < 990_000 {
 		t.Errorf("forecast %d bytes for 1 MB", f.Bytes)
 	}
+	//lint:ignore SA1019 mirrors send S2
 	call.Args[7] = s2.Encode(nil, make([]byte, 5e6))
 	if srv.engine.Apply(call); call.Out.LastError() != string(command.ErrMirrorMemory) {
 		t.Errorf("5 MB: %q", call.Out.Drain())

@@ -31,6 +31,7 @@ func FuzzMirrorApply(f *testing.F) {
 		}
 		if len(payload) < 4<<10 {
 			f.Add(payload, how)
+			//lint:ignore SA1019 mirrors send S2
 			f.Add(s2.Encode(nil, payload), how|packed)
 		}
 	}

@@ -48,6 +48,7 @@ func (tx *Tx) noteDeletion(start int) {
 	if size := s2.MaxEncodedLen(len(plain)); size > 0 {
 		scratch := bufpool.Get(size)
 		defer bufpool.Release(scratch)
+		//lint:ignore SA1019 stored logs contain S2 blocks
 		block := s2.Encode(scratch[:size], plain)
 		effects = binary.AppendUvarint(effects[:p.from], uint64(1+len(block)))
 		*tx.ready.batch = append(append(effects, packedTag), block...)

@@ -52,6 +52,7 @@ func (l *List) Add(key []byte) {
 func (l *List) endBlock() {
 	scratch := bufpool.Get(s2.MaxEncodedLen(len(l.plain)))
 	defer bufpool.Release(scratch)
+	//lint:ignore SA1019 other nodes decode these blocks as S2
 	l.blocks, l.plain = append(l.blocks, bytes.Clone(s2.Encode(scratch[:cap(scratch)], l.plain))), l.plain[:0]
 }
 
