@@ -89,14 +89,15 @@ func (ks *Keyspace) evictFrom(p pool, needed func() bool, why Departure) bool {
 }
 
 // coldest returns the stripe and the group of a pool that seem coldest, and how cold the
-// next is.
+// next is. Ties are broken in an order that changes with each eviction, because all loaded keys are equally cold.
 func (ks *Keyspace) coldest(p pool, skipped map[*stripe]bool) (best *stripe, of *prefixGroup, next uint64) {
 	var most uint64
+	turn := int(ks.turn.Load())
 	for _, g := range p {
 		for i := range ks.stripes {
 			switch c := ks.coldOf(g, i).Load(); {
 			case skipped != nil && skipped[&ks.stripes[i]]:
-			case c > most:
+			case c > most, c == most && best != nil && i^turn < best.number^turn:
 				best, of, most, next = &ks.stripes[i], g, c, most
 			case c > next:
 				next = c
