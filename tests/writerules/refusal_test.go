@@ -17,6 +17,11 @@ func filter(trials []*trial, keep func(*trial) bool) []*trial {
 func hasKeys(tr *trial) bool     { return !tr.global }
 func needsMemory(tr *trial) bool { return tr.is("denyoom") }
 
+// needsQuota reports whether a full quota refuses a trial. A move within the quota must succeed, so that workers can drain a queue.
+func needsQuota(tr *trial) bool {
+	return needsMemory(tr) && !slices.Contains([]string{"lmove", "blmove", "rpoplpush", "brpoplpush"}, strings.ToLower(tr.name))
+}
+
 // claims reports whether a trial asks for a lease. A full node answers "bypass" instead, and changes nothing.
 func claims(tr *trial) bool {
 	return strings.EqualFold(tr.name, "LEASE") || strings.EqualFold(tr.name, "MLEASE")

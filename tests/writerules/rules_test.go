@@ -93,9 +93,9 @@ func (d *deployment) run(trials []*trial) (groups [][]*trial) {
 	var unlimited, atMemory, atQuota []*trial
 	for _, tr := range keyed {
 		switch n := d.rand.IntN(3); {
-		case n == 0 || needsMemory(tr):
+		case n == 0 || needsQuota(tr):
 			unlimited = append(unlimited, tr)
-		case n == 1 && !claims(tr):
+		case n == 1 && !claims(tr) && !needsMemory(tr):
 			atMemory = append(atMemory, tr)
 		default:
 			atQuota = append(atQuota, tr)
@@ -106,7 +106,7 @@ func (d *deployment) run(trials []*trial) (groups [][]*trial) {
 		d.checkEffects(atMemory)
 	})
 	d.withFullQuota(func() {
-		d.checkRefused(ruleQuota, "writer", quotaRefusal, filter(keyed, needsMemory))
+		d.checkRefused(ruleQuota, "writer", quotaRefusal, filter(keyed, needsQuota))
 		d.checkEffects(atQuota)
 	})
 	d.checkEffects(unlimited)
