@@ -33,20 +33,29 @@ func TestRequestThatOnlyLooksOversizedSucceeds(t *testing.T) {
 	}
 }
 
-func TestTheNumberOfArgumentsIsLimitedOnlyByBytes(t *testing.T) {
-	request := func(keys int) []byte {
-		return fmt.Appendf(nil, "*%d\r\n$6\r\nEXISTS\r\n%s", keys+1, strings.Repeat("$1\r\nk\r\n", keys))
+// writeExists sends EXISTS with many copies of the key k. It writes in pieces, because the server would charge a large
+// buffer of the test to its own maxmemory.
+func writeExists(write func([]byte), thousands int) {
+	write(fmt.Appendf(nil, "*%d\r\n$6\r\nEXISTS\r\n", 1000*thousands+1))
+	piece := []byte(strings.Repeat("$1\r\nk\r\n", 1000))
+	for range thousands {
+		write(piece)
 	}
-	c := dial(t, start(t, "--maxmemory", "256mb", "--dir", t.TempDir())) // its arguments and keys take 60 MB, which must not evict k
-	c.Expect("SET k 1", "OK")
-	c.Write(request(1_100_000))
-	c.AwaitReplies("(integer) 1100000")
+}
 
-	c = dial(t, start(t, "--maxmemory", "64mb", "--dir", t.TempDir()))
+func TestRequestWhoseArgumentSlicesDoNotFitEvictsNothing(t *testing.T) {
+	c := dial(t, start(t, "--maxmemory", "64mb", "--dir", t.TempDir()))
 	c.Expect("SET k 1", "OK")
-	c.Write(request(3_000_000)) // its text would fit, but not the slices of its arguments
+	writeExists(c.Write, 3000) // its text would fit
 	if got := string(c.Reply().Str); !strings.Contains(got, "exceeds the limit of") {
 		t.Fatalf("got %q, want an error that names the limit", got)
 	}
 	c.Expect("GET k", "1")
+}
+
+func TestTheNumberOfArgumentsIsLimitedOnlyByBytes(t *testing.T) {
+	c := dial(t, start(t, "--maxmemory", "256mb", "--dir", t.TempDir())) // its arguments and keys take 60 MB, which must not evict k
+	c.Expect("SET k 1", "OK")
+	writeExists(c.Write, 1100)
+	c.AwaitReplies("(integer) 1100000")
 }
