@@ -284,6 +284,17 @@ func TestMirrorDuringARollingRestart(t *testing.T) {
 	w.Each(t, old, "SET session:old:%d x")
 	away.AwaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", old))
 	time.Sleep(3 * time.Second) // the cursors are logged once a second, and nothing shows when
+	applied := func() int {
+		m := mirrorApplies.FindStringSubmatch(away.Do(t, "INFO commandstats"))
+		if m == nil {
+			t.Fatal("INFO does not count MIRROR APPLY")
+		}
+		n, _ := strconv.Atoi(m[1])
+		return n
+	}
+	// Leaders can move during the first writes, which resends some of them. The restarts have not caused that.
+	resentBefore := applied() - old
+	t.Logf("%d keys were resent before the restarts", resentBefore)
 
 	written := old
 	for _, dir := range dirs {
@@ -313,11 +324,7 @@ func TestMirrorDuringARollingRestart(t *testing.T) {
 		a.Await("the node is back", func() bool { write(); return a.Nodes[2].Ready() == nil && a.Healthy(3) })
 	}
 	away.AwaitReply(t, "DBSIZE", fmt.Sprint("(integer) ", written))
-	m := mirrorApplies.FindStringSubmatch(away.Do(t, "INFO commandstats"))
-	if m == nil {
-		t.Fatal("INFO does not count MIRROR APPLY")
-	}
-	sent, _ := strconv.Atoi(m[1])
+	sent := applied() - resentBefore
 	t.Logf("%d keys were sent for %d writes", sent, written)
 	if sent > written+written/10 {
 		t.Error("that is more than a tenth too many")
