@@ -18,7 +18,7 @@ import (
 const featuresChapter = "features"
 
 var featuresSection = section{
-	title: "Pub/sub, tracking, streams, JSON and Bloom filters",
+	title: "Pub/sub, tracking and data types",
 	method: "Each [workload](../../tests/bench/WORKLOADS.md#features) runs on a standalone node, with a small and a large input. " +
 		"The results are CPU microseconds per request, and include the delivery of all messages.",
 	chapters: []string{featuresChapter},
@@ -57,6 +57,9 @@ func featureLoads() []featureLoad {
 	document := commandLoad{size: 10, unit: "objects",
 		setup: `JSON.SET a $$ {"items":[]};JSON.ARRAPPEND a $$.items [ {"id":$j,"name":"item$j","price":$r.5,"tags":["a","b"]} ]`}
 	filter := commandLoad{size: 1000, unit: "items", keys: keysFromSize, setup: "BF.RESERVE a 0.01 $n;BF.MADD a [ m$h ];BF.MADD grown [ m$h ]"}
+	scored := commandLoad{size: 100, unit: "members", setup: "ZADD a [ $j m$j ]"}
+	counted := commandLoad{size: 1000, unit: "elements", setup: "PFADD a [ m$j ]"}
+	bitmaps := commandLoad{size: 10_000, unit: "B", setup: "SET a $v;SET b $v"}
 	return slices.Concat(
 		featureLoad{factor: 10, listen: "SUBSCRIBE k:1"}.each(
 			single.with("PUBLISH by one client = PUBLISH k:1 "+hundredBytes, "PUBLISH of 10 KB by one client = PUBLISH k:1 "+strings.Repeat(hundredBytes, 100)),
@@ -65,6 +68,7 @@ func featureLoads() []featureLoad {
 		featureLoad{factor: 100, tracked: true}.each(keys.with("GET with tracking = GET k:$k")),
 		featureLoad{factor: 10, tracked: true, notified: true}.each(batch.with("MSET of tracked keys = MSET [ k:$u value ]")),
 		featureLoad{factor: 100}.each(
+			scored.with("ZINCRBY a 7 m$r"), counted.with("PFADD a m$r"), bitmaps.with("BITCOUNT a", "BITOP AND to a b"),
 			stream.onCopies().with("XREADGROUP GROUP g c COUNT 1 STREAMS c:$g >"),
 			pending.onCopies().with("XACK c:$g g $e-0"),
 			pending.with("XAUTOCLAIM of 10 = XAUTOCLAIM a g d 0 $r-0 COUNT 10"),
@@ -75,7 +79,7 @@ func featureLoads() []featureLoad {
 	)
 }
 
-// features measures pub/sub, tracking, stream groups, JSON and Bloom filters on a standalone node.
+// features measures pub/sub, tracking and the commands of several data types on a standalone node.
 func (b *bench) features() error {
 	var servers lineup
 	defer servers.close()

@@ -13,6 +13,7 @@ import (
 const (
 	perKeyChapter = "perkey"
 	perKeyCount   = 1_000_000
+	scheduledRow  = "100,000 scheduled jobs of 1,200 B"
 	densityRow    = "Full cache on three nodes, 200 B values, TTL"
 	densityUnit   = "keys per GiB of a node's RSS"
 )
@@ -40,7 +41,38 @@ func (b *bench) perKey() error {
 			b.report.add(w)
 		}
 	}
+	b.measureRow(perKeyChapter, scheduledRow, b.scheduledJobs)
 	b.measureRow(perKeyChapter, densityRow, b.density)
+	return nil
+}
+
+// scheduledJobs measures the RSS per member of a sorted set whose members are whole payloads.
+func (b *bench) scheduledJobs() error {
+	var servers lineup
+	defer servers.close()
+	if err := servers.addStandalone(b.standaloneSpecs()); err != nil {
+		return err
+	}
+
+	jobs := &expander{load: commandLoad{size: 1200, keys: 100_000}}
+	var bytes []float64
+	for _, p := range servers {
+		empty, err := settledRSS(p.nodes[0])
+		if err != nil {
+			return err
+		}
+		if err := p.sendEach(jobs, "ZADD schedule $k $i:$v"); err != nil {
+			return fmt.Errorf("fill %s: %w", p.name, err)
+		}
+		full, err := settledRSS(p.nodes[0])
+		if err != nil {
+			return err
+		}
+		bytes = append(bytes, float64(full-empty)/float64(jobs.load.keys))
+	}
+
+	best := 1 + slices.Index(bytes[1:], slices.Min(bytes[1:]))
+	b.report.add(row{Chapter: perKeyChapter, What: scheduledRow, Unit: "RSS B/job", Ours: bytes[0], Peer: bytes[best], Best: servers[best].name})
 	return nil
 }
 

@@ -112,7 +112,7 @@ var sections = []section{
 	{
 		title: "More hosts",
 		method: "The table shows the CPU time of the busiest host in microseconds per request, with 64 requests in flight per host, or 16 for 20 keys. " +
-			"Six and twelve hosts have split into 16 partitions. The baseline is Redis Cluster with a primary and two replicas on each host. A *plain client* uses the client port of any node, " +
+			"There is no cache database, so six and twelve hosts have split into 16 partitions. The baseline is Redis Cluster with a primary and two replicas on each host. A *plain client* uses the client port of any node, " +
 			"and a *cluster client* sends each key to its leader.",
 		chapters: []string{scalingChapter},
 		notes:    "If a number halves, the cluster can serve twice as many requests. [Sizing](../operate/sizing.md#cpu) explains the differences between the clients.",

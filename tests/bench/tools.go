@@ -19,7 +19,7 @@ const toolsChapter = "tools"
 
 var toolsSection = section{
 	title: "Tools and startup",
-	method: "The tables show the duration of the data tools, of startup and of the reports, on [keys of mixed types](../../tests/bench/WORKLOADS.md#tools). " +
+	method: "The tables show the duration of the data tools, of a large script, of startup and of the reports, on [keys of mixed types](../../tests/bench/WORKLOADS.md#tools). " +
 		"The baseline is always a standalone server. It uses `redis-cli --rdb` for `backup`, `redis-cli --pipe` for `restore`, and `redis-cli --scan` with `UNLINK` for `delete`. " +
 		"It loads the file itself for `import-rdb`, and syncs as a replica for `migrate`. Only the report `bigkeys` has a baseline, `redis-cli --bigkeys`.",
 	chapters: []string{toolsChapter},
@@ -49,7 +49,7 @@ type toolRun struct {
 // timing identifies one side of a table cell.
 type timing struct{ what, side, unit string }
 
-// tools measures the duration of the data tools, of startup and of the reports.
+// tools measures the duration of the data tools, of a large script, of startup and of the reports.
 func (b *bench) tools() error {
 	s, err := newScratch()
 	if err != nil {
@@ -63,6 +63,7 @@ func (b *bench) tools() error {
 		}
 	}
 	b.measureRow(toolsChapter, "data tools", func() error { return forEach(toolSizes, r.dataTools) })
+	b.measureRow(toolsChapter, "purge", func() error { return forEach(purgeSizes, r.purge) })
 	b.measureRow(toolsChapter, "startup", func() error { return forEach(toolSizes, r.startup) })
 	b.measureRow(toolsChapter, "reports", r.reports)
 

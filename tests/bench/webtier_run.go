@@ -46,11 +46,18 @@ func (p *endpoint) prepareWeb(s webSetting) error {
 
 // fill writes numbered keys with a prefix. It pauses between batches, so that asynchronous replicas keep up.
 func (p *endpoint) fill(prefix string, data commandLoad) error {
-	e, template := &expander{load: data}, strings.Fields("SET "+prefix+":$i $v EX 86400")
+	return p.sendEach(&expander{load: data}, "SET "+prefix+":$i $v EX 86400")
+}
+
+// sendEach sends the commands for each key of a workload, in batches of a limited size.
+func (p *endpoint) sendEach(e *expander, commands ...string) error {
+	data, templates := e.load, each(commands, strings.Fields)
 	var writes texts
 	for i := 0; i < data.keys; p.settle() {
 		for writes = (texts{writes.all[:0], writes.ends[:0]}); i < data.keys && len(writes.all) < maxRequestBytes; i++ {
-			e.encode(&writes, template, i)
+			for _, template := range templates {
+				e.encode(&writes, template, i)
+			}
 		}
 		if err := p.send(&sequence{requests: &writes, left: len(writes.ends), depth: min(200, 1+200_000/data.size)}, 6); err != nil {
 			return err
