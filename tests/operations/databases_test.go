@@ -87,6 +87,11 @@ func TestARestoreOfEverythingKeepsApplicationsApart(t *testing.T) {
 	expectFailure(t, fresh, "restore "+all, "--db 0,2:4")
 	expectOutput(t, fresh, "app remove blog --yes", "removed")
 	expectOutput(t, fresh, "app remove shop --yes", "removed")
+	harness.Expect(t, harness.DialWire(t, fresh.Addr()), "SELECT 3", "OK", "SET job-of-another-user v", "OK")
+	for _, flag := range []string{"--missing", "--replace"} {
+		expectFailure(t, fresh, "restore "+flag+" "+all, "database 3 belongs to shop in the backup, but has other keys on the server")
+	}
+	harness.Expect(t, harness.DialWire(t, fresh.Addr()), "SELECT 3", "OK", "DEL job-of-another-user", "(integer) 1")
 	expectOutput(t, fresh, "app add blog --db 6,7", "database 6")
 
 	expectOutput(t, fresh, "restore --missing "+all, "1 keys restored")
@@ -98,6 +103,51 @@ func TestARestoreOfEverythingKeepsApplicationsApart(t *testing.T) {
 		t.Errorf("the cache of shop is on disk: %s", info)
 	}
 	harness.Expect(t, w, "AUTH app secret", "OK", "SELECT 6", "(error) NOPERM...")
+
+	// An interrupted restore leaves the rules and some keys, but not the user.
+	harness.Expect(t, harness.DialWire(t, fresh.Addr()), "ACL DELUSER shop", "(integer) 1")
+	expectOutput(t, fresh, "restore --replace "+all, "2 keys restored")
+	expectOutput(t, fresh, "app list", "shop")
+}
+
+func TestDoctorReportsFullAndMissingQuotas(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	const missing, full = "database 0 has no quota", "the application shop uses"
+	n := runWithCache(t, 1).Node(0)
+	expectOutput(t, n, "app add shop --quota 10kb", missing, "PREFIX SETDB 0 POLICY noeviction QUOTA SIZE")
+	reported := func() [2]bool {
+		_, out := tool(t, "doctor", "--addr", n.Addr())
+		return [2]bool{strings.Contains(out, missing), strings.Contains(out, full)}
+	}
+	if got := reported(); got != [2]bool{true, false} {
+		t.Errorf("doctor reports the missing and the full quota: %v, want only the first", got)
+	}
+
+	harness.Expect(t, harness.DialWire(t, n.Addr()), "PREFIX SETDB 0 POLICY noeviction QUOTA 4kb", "OK", "SET backlog "+strings.Repeat("x", 9000), "(error) OOM...",
+		"GET job", `"durable-value"`, "SELECT 2", "OK", "SET backlog "+strings.Repeat("x", 9000), "OK")
+	if got := reported(); got != [2]bool{false, true} {
+		t.Errorf("doctor reports the missing and the full quota: %v, want only the second", got)
+	}
+}
+
+func TestImportAndMigrationEnterAnApplicationOnlyByChoice(t *testing.T) {
+	suite.Long(t)
+	t.Parallel()
+	dir := t.TempDir()
+	p, _ := harness.StartCached(t, "--dir", dir)
+	harness.Expect(t, harness.DialWire(t, p.Addr), "SELECT 2", "OK", "SET foreign v", "OK", "SAVE", "OK")
+	command, n := "import-rdb "+filepath.Join(dir, "dump.rdb"), runWithCache(t, 1).Node(0)
+	expectOutput(t, n, "app add shop", "database 2")
+	w := harness.DialWire(t, n.Addr())
+	harness.Expect(t, w, "SELECT 2", "OK", "SET session v", "OK")
+
+	expectFailure(t, n, command, "database 2, which belongs to the application shop")
+	if exit, out := tool(t, "migrate", "--from", p.Addr, "--to", n.Addr(), "--scan", "--flush-target"); exit == 0 || !strings.Contains(out, "the application shop has databases 2, 3") {
+		t.Errorf("a migration of all databases: exit %d: %s", exit, out)
+	}
+	harness.Expect(t, w, "EXISTS session", "(integer) 1", "EXISTS foreign", "(integer) 0")
+	expectOutput(t, n, command+" --db 2", "1 keys imported")
 }
 
 func TestImportOfChosenDatabases(t *testing.T) {

@@ -27,23 +27,17 @@ func hasApplications(s *backup.Shared) bool {
 }
 
 // ownerOf returns the application that has a database, or "".
-func ownerOf(s *backup.Shared, db int) string {
-	for _, u := range usersOf(s) {
-		if u.IsApplication() && slices.Contains(u.Databases, db) {
-			return u.Name
-		}
-	}
-	return ""
-}
+func ownerOf(s *backup.Shared, db int) string { return load.Owner(usersOf(s), db) }
 
 // checkOwners refuses a restore of all databases that would put an application's keys, rules or user into the databases of
-// another, or where the application does not look for them. used lists the databases that have keys in the backup.
-func (d *Destination) checkOwners(t *load.Target, of *backup.Shared, used []int) error {
+// another, or where the application does not look for them. used lists the databases that have keys in the backup, and
+// occupied those that have keys on the server.
+func (d *Destination) checkOwners(t *load.Target, of *backup.Shared, used, occupied []int) error {
 	if d.Databases != nil || d.server.Cached == "" {
 		return nil
 	}
 	have, err := readShared(t)
-	if err != nil || !hasApplications(have) { // a user without BACKUP can restore only keys, and its own rules limit that
+	if err != nil || d.KeysOnly && !hasApplications(have) { // a user without BACKUP can restore only keys, and its own rules limit that
 		return nil
 	}
 
@@ -60,8 +54,20 @@ func (d *Destination) checkOwners(t *load.Target, of *backup.Shared, used []int)
 			return fmt.Errorf("database %d belongs to %s in the backup, but to %s on the server; nothing was restored.%s",
 				db, cmp.Or(was, "no application"), cmp.Or(is, "no application"), adviseDatabases(of, have, used))
 		}
+		if was != is && slices.Contains(occupied, db) && !d.resumes(of, have, db) {
+			return fmt.Errorf("database %d belongs to %s in the backup, but has other keys on the server; nothing was restored. "+
+				"Empty it, or give the application other databases with cached app add %[2]s, and restore with --app %[2]s", db, was)
+		}
 	}
 	return nil
+}
+
+// resumes reports whether the keys of a database come from an interrupted restore, which has created the database's
+// rule but not yet its user.
+func (d *Destination) resumes(of, have *backup.Shared, db int) bool {
+	return (d.Replace || d.Missing) && slices.ContainsFunc(of.Prefixes, func(p backup.Prefix) bool {
+		return string(p.Name) == retention.DatabaseRule(db) && slices.Contains(have.Prefixes, p)
+	})
 }
 
 // adviseDatabases returns a sentence about the choice that restores as many keys as possible to their owners.

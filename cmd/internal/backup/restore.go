@@ -92,7 +92,7 @@ func (d *Destination) Prepare(b *Backup, p *Progress) error {
 		return fmt.Errorf("the backup has no keys in %s, but in %s. To restore a database under another number, use --db SOURCE:TARGET",
 			retention.NameDatabases(d.Databases.Sources()), retention.NameDatabases(others))
 	}
-	if err := d.checkOwners(t, &b.Shared, slices.Sorted(maps.Keys(found))); err != nil {
+	if err := d.checkOwners(t, &b.Shared, slices.Sorted(maps.Keys(found)), used); err != nil {
 		return err
 	}
 	d.warnOfLockout(b)

@@ -274,12 +274,19 @@ func (s *sharing) end() error {
 			}
 		}
 	}
-	if last == nil {
-		return nil
+	if last != nil {
+		s.Notice("restoring the password and permissions of the default user from the backup")
+		if _, err := s.target.Ask(last...); err != nil {
+			return err
+		}
 	}
-	s.Notice("restoring the password and permissions of the default user from the backup")
-	_, err := s.target.Ask(last...)
-	return err
+
+	if s.have.Cluster == "" && hasApplications(s.of) { // a cluster stores its users
+		if err := load.SaveUsers(s.target.Ask); err != nil {
+			s.Notice(fmt.Sprintf("a restart will remove the restored applications, because the node cannot save its users: %v", load.Reason(err)))
+		}
+	}
+	return nil
 }
 
 // passwordless reports whether ACL rules let a user log in without a password.

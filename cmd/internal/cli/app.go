@@ -176,7 +176,7 @@ func (c *appChange) settleUser(name string) error {
 		if c.all.status != nil && (n.readRestart() != nil || !slices.ContainsFunc(n.restart.Overrides, outdated)) {
 			continue
 		}
-		if err := n.saveUsers(); err != nil && c.all.status == nil {
+		if err := load.SaveUsers(n.conn.ask); err != nil && c.all.status == nil {
 			c.warn("a restart will undo the change of the user %s, because the node cannot save its users: %v", name, err)
 		} else if err != nil {
 			c.warn("the file of %s has an outdated line for the user %s, which the cluster overrides: %v", n.name, name, err)

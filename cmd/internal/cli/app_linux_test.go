@@ -69,7 +69,7 @@ func TestApplicationOnAStandaloneNode(t *testing.T) {
 	c.changeApp("password shop --revoke-old" + at)
 
 	c.check(node.Stop(time.Minute))
-	c.launch("node", addr, "cached.conf")
+	node = c.launch("node", addr, "cached.conf")
 	eventually(t, "the job is back", func() bool { return strings.Contains(c.asApp(addr, rotated, 3, "STRLEN job"), ":2000") })
 	c.contains(c.asApp(addr, shop, 3, "PING"), "-WRONGPASS")
 	c.asApp(addr, rotated, 4, "SET page v", "GET page", "GET other", "INCR page")
@@ -85,6 +85,15 @@ func TestApplicationOnAStandaloneNode(t *testing.T) {
 	if blog := c.changeApp("add blog --db 3,4" + at); strings.Contains(c.read("node/cached.conf"), "shop") {
 		t.Errorf("after adding %+v, the file still has the user shop", blog)
 	}
+
+	blog := c.changeApp("password blog" + at)
+	c.asApp(addr, blog, 3, "SET job v")
+	c.run("backup all" + at)
+	c.changeApp("remove blog --yes" + at)
+	c.run("restore all --missing" + at)
+	c.check(node.Stop(time.Minute))
+	c.launch("node", addr, "cached.conf")
+	eventually(t, "the restored application is back", func() bool { return strings.Contains(c.asApp(addr, blog, 3, "STRLEN job"), ":1") })
 }
 
 func TestApplicationsComeAndGoWhileAnotherRuns(t *testing.T) {

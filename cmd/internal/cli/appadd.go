@@ -229,6 +229,10 @@ func (c *appChange) warnOfExposure() {
 			c.warn("the user %s needs no password, and can reach the databases of all applications", u.Name)
 		}
 	}
+	totals, _, _ := c.a.databaseTotals()
+	for _, p := range c.a.missingQuotas(totals) {
+		c.warn("%s. To prevent that, %s", p.What, p.Remedy)
+	}
 }
 
 // confineSharedUser keeps the user app out of the applications' databases, if it has been created without freedbs.

@@ -3,11 +3,10 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/cachedserver/cached/server/config"
+	"github.com/cachedserver/cached/cmd/internal/load"
 )
 
 func newConfigSaveUsersCommand() *cobra.Command {
@@ -40,7 +39,7 @@ func (c *change) saveUsers() error {
 	defer all.close()
 	var failures []error
 	for _, n := range all.nodes {
-		if err := n.saveUsers(); err != nil {
+		if err := load.SaveUsers(n.conn.ask); err != nil {
 			failures = append(failures, fmt.Errorf("%s did not save its users: %w", n.name, err))
 		} else {
 			fmt.Fprintf(c.std.out, "%s: saved\n", n.name)
@@ -48,17 +47,4 @@ func (c *change) saveUsers() error {
 	}
 	c.outcome.State = "saved"
 	return errors.Join(failures...)
-}
-
-func (n *configNode) saveUsers() error {
-	settings, err := n.settings()
-	if err != nil {
-		return err
-	}
-	command := []string{"NODE", "CONFIG", "SAVE", "user"}
-	if slices.ContainsFunc(settings, func(o config.Origin) bool { return o.Name == "aclfile" && o.Value != "" }) {
-		command = []string{"ACL", "SAVE"}
-	}
-	_, err = n.conn.ask(command...)
-	return err
 }

@@ -96,6 +96,10 @@ func (o *importOptions) run(file string, std streams) error {
 	if err := o.confirmMirrored(t, file, std); err != nil {
 		return err
 	}
+	users, err := load.ReadUsers(t.Ask)
+	if err != nil {
+		return err
+	}
 	bar := progressBar{out: o.out, shown: node.IsTerminal(o.out), total: size}
 	began := time.Now()
 	evicted := t.WatchEvictions(server)
@@ -103,7 +107,8 @@ func (o *importOptions) run(file string, std streams) error {
 	l := load.New(context.Background(), t, load.Options{Server: server, Databases: o.chosen, Replace: o.replace, Stored: &stored})
 	found := map[int]bool{}
 	err = l.File(rd, load.FileOptions{
-		Library: func(code string) error { return o.importLibrary(t, l, code, note) },
+		Library: func(code string) error { return o.importLibrary(t, l, users, code, note) },
+		Admit:   func(db int) error { return o.admit(users, db) },
 		Seen: func(e *rdb.Entry, sent bool) {
 			if found[e.DB] = true; sent {
 				copied.See(o.chosen.Describe(load.KeyOf(e), e.Type))
@@ -134,15 +139,20 @@ func (o *importOptions) run(file string, std streams) error {
 	return errtext.Join(err, o.output.print(std.out, imported{c.Keys, c.There, c.Expired, c.Libraries, int64(left.Keys), left.String(), rd.Modules(), time.Since(began).Seconds(), o.addr}))
 }
 
+// admit keeps keys out of an application's database, unless the user has chosen it. A file does not say who owned them.
+func (o *importOptions) admit(users []load.User, db int) error {
+	if owner := load.Owner(users, db); owner != "" && o.chosen == nil {
+		return fmt.Errorf("the file has keys in database %d, which belongs to the application %s on the server. "+
+			"Choose the databases with --db, as in --db %[1]d or --db %[1]d:TARGET", db, owner)
+	}
+	return nil
+}
+
 // importLibrary loads a function library. An import of chosen databases gives the library to the
 // application that owns them, and replaces none.
-func (o *importOptions) importLibrary(t *load.Target, l *load.Loader, code string, note func(string)) error {
+func (o *importOptions) importLibrary(t *load.Target, l *load.Loader, users []load.User, code string, note func(string)) error {
 	if o.chosen == nil {
 		return l.Library(code)
-	}
-	users, err := load.ReadUsers(t.Ask)
-	if err != nil {
-		return err
 	}
 	libraries, err := load.ReadLibraries(t.Ask)
 	if err != nil {

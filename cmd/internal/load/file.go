@@ -15,6 +15,7 @@ type FileOptions struct {
 	ReadThrough bool // keep the tags and times of read-through values; otherwise they become strings
 
 	Library func(code string) error         // if not nil, is called for each function library
+	Admit   func(db int) error              // if not nil, can stop the load before a key of a database is stored
 	Seen    func(e *rdb.Entry, stored bool) // if not nil, is called for each key
 }
 
@@ -46,7 +47,7 @@ func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
 			err = rd.Skip()
 		default:
 			_, stored = e.Type.Kind()
-			err = l.fileKey(rd, e, o.ReadThrough)
+			err = l.fileKey(rd, e, o)
 		}
 		if err == nil && o.Seen != nil && e.Function == nil {
 			o.Seen(e, stored)
@@ -57,12 +58,18 @@ func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
 	}
 }
 
-func (l *Loader) fileKey(rd *rdb.Reader, e *rdb.Entry, readThrough bool) (err error) {
+func (l *Loader) fileKey(rd *rdb.Reader, e *rdb.Entry, o FileOptions) (err error) {
+	if o.Admit != nil {
+		if err := o.Admit(e.DB); err != nil {
+			return err
+		}
+	}
+
 	key := KeyOf(e)
 	switch _, supported := e.Type.Kind(); {
 	case !supported:
 		err = rd.PassOver()
-	case e.Lease != nil && readThrough:
+	case e.Lease != nil && o.ReadThrough:
 		lease, _, _ := value.ReadLease(e.Lease)
 		err = l.LeasedEntry(key, rd, e, lease)
 	default:

@@ -55,6 +55,16 @@ func (u User) StateDB() int { return u.Databases[0] }
 // CacheDB returns the cache database of an application.
 func (u User) CacheDB() int { return u.Databases[1] }
 
+// Owner returns the name of the application that has a database, or "".
+func Owner(users []User, db int) string {
+	for _, u := range users {
+		if u.IsApplication() && slices.Contains(u.Databases, db) {
+			return u.Name
+		}
+	}
+	return ""
+}
+
 // ReadUsers returns a server's users. It returns none if the server refuses ACL LIST.
 func ReadUsers(ask retention.Ask) (users []User, err error) {
 	r, err := ask("ACL", "LIST")
@@ -65,4 +75,18 @@ func ReadUsers(ask retention.Ask) (users []User, err error) {
 		users = append(users, ParseUser(string(line.Str)))
 	}
 	return users, err
+}
+
+// SaveUsers makes a node of cached write its users to its aclfile, or to its configuration file if it has none.
+func SaveUsers(ask retention.Ask) error {
+	aclfile, err := ask("CONFIG", "GET", "aclfile")
+	if err != nil {
+		return err
+	}
+	command := []string{"NODE", "CONFIG", "SAVE", "user"}
+	if len(aclfile.Elems) == 2 && len(aclfile.Elems[1].Str) > 0 {
+		command = []string{"ACL", "SAVE"}
+	}
+	_, err = ask(command...)
+	return err
 }

@@ -130,19 +130,40 @@ func (r *replayer) addCrossing(db int, args [][]byte) error {
 }
 
 // readOwners records the applications that own the chosen databases, and the libraries that the target already has.
-func (a *attempt) readOwners(libraries []string) (err error) {
+func (a *attempt) readOwners(libraries []string) error {
 	a.foreignLibraries, a.ownLibraries = map[string]string{}, map[string]bool{}
 	for _, code := range libraries {
 		a.foreignLibraries[load.LibraryName(code)] = code
 	}
-	var from, to []load.User
+	from, to, err := a.readUsers()
+	a.spaces = a.Databases.Namespaces(from, to)
+	return err
+}
+
+// readUsers returns the users of the sides that can have applications.
+func (a *attempt) readUsers() (from, to []load.User, err error) {
 	if a.source.cached {
 		from, err = load.ReadUsers(a.source.seed.do)
 	}
 	if err == nil && a.target.isCached() {
 		to, err = load.ReadUsers(a.target.do)
 	}
-	a.spaces = a.Databases.Namespaces(from, to)
+	return from, to, err
+}
+
+// checkOwners refuses a migration of all databases if the target has an application that the source lacks. It would
+// flush that application's databases, or fill them with other keys.
+func (a *attempt) checkOwners() error {
+	if a.partial() || a.claimed || !a.target.isCached() {
+		return nil
+	}
+	from, to, err := a.readUsers()
+	for _, u := range slices.DeleteFunc(to, func(u load.User) bool { return !u.IsApplication() }) {
+		if load.Owner(from, u.StateDB()) != u.Name || load.Owner(from, u.CacheDB()) != u.Name {
+			return permanent("the application %s has %s of the target, and a migration of all databases would replace them. Choose the databases with --db, as in --db 0 or --db 0:%d",
+				u.Name, retention.NameDatabases(u.Databases), u.StateDB())
+		}
+	}
 	return err
 }
 

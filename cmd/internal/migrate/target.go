@@ -99,6 +99,9 @@ func (a *attempt) prepareTarget() error {
 	if err := a.checkDatabases(); err != nil {
 		return err
 	}
+	if err := a.checkOwners(); err != nil {
+		return err
+	}
 	if a.Confirm != nil && !a.claimed {
 		if err := a.Confirm(t.do); err != nil {
 			return err

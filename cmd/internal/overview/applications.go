@@ -40,6 +40,14 @@ func Measure(app load.User, totals map[int]activity.DatabaseStats) Application {
 	return a
 }
 
+// QuotaProblem describes an application with NearQuota.
+func (a Application) QuotaProblem() cluster.Problem {
+	return cluster.Problem{
+		What:   fmt.Sprintf("the application %s uses %.0f %% of its quota. Its writes fail with OOM when it is full", a.Name, 100*float64(a.StateBytes)/float64(a.Quota)),
+		Remedy: fmt.Sprintf("let its workers work off a backlog, or raise the quota with cached app resize %s SIZE", a.Name),
+	}
+}
+
 // addApplications requires the same permissions as the data of cached app list.
 func (o *Overview) addApplications(src Source, may func(string) bool) {
 	lines, allowed := src.Users(may)
@@ -69,10 +77,7 @@ func (o *Overview) addApplications(src Source, may func(string) bool) {
 		a := Measure(app, totals)
 		o.Applications = append(o.Applications, a)
 		if a.NearQuota {
-			o.Problems = append(o.Problems, cluster.Problem{
-				What:   fmt.Sprintf("the application %s uses %.0f %% of its quota. Its writes fail with OOM when it is full", a.Name, 100*float64(a.StateBytes)/float64(a.Quota)),
-				Remedy: fmt.Sprintf("let its workers work off a backlog, or raise the quota with cached app resize %s SIZE", a.Name),
-			})
+			o.Problems = append(o.Problems, a.QuotaProblem())
 		}
 	}
 }
