@@ -32,7 +32,7 @@ func Stages() []Stage {
 		{Name: "Two web servers", nodes: 1, webs: 2, regions: 1,
 			Adds: "The load balancer spreads requests over two web servers. Kill or restart one, and the other takes over."},
 		{Name: "Three cache nodes", nodes: 3, webs: 2, regions: 1, own: true,
-			Adds: "Every value is replicated to three cache nodes. Kill one, and users stay signed in."},
+			Adds: "Sessions have three replicas, and cached values have two. Kill a node, and users stay signed in."},
 		{Name: "Workers", nodes: 3, webs: 2, workers: true, regions: 1,
 			Adds: "Workers process uploads from a queue in the cache, so visitors do not wait for image processing. Their number follows the backlog."},
 		{Name: "A second region", nodes: 3, webs: 2, workers: true, regions: 2, own: true,
