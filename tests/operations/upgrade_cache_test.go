@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/internal/test/peer"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
 )
 
 // switchAfterUpgrade upgrades a cluster of the previous release, and moves its cache off the disk and back.
-func switchAfterUpgrade(t *testing.T, released string, split bool) {
+func switchAfterUpgrade(t *testing.T, released string, split, crashes bool) {
 	const keys = 50
 	o := options(3, "--partitions", "auto", "--evict-db", "1", "--appendonly", "yes")
 	o.Binary = released
@@ -62,7 +63,11 @@ func switchAfterUpgrade(t *testing.T, released string, split bool) {
 	run("eviction --evict-db 1 --yes", 0, "stays on disk")
 	expect(keys)
 
-	run("eviction --evict-db 1 --yes --allow-empty", 0, "leaves the disk")
+	if crashes {
+		crashUntilSwitched(t, c, func() { expect(keys) })
+	} else {
+		run("eviction --evict-db 1 --yes --allow-empty", 0, "leaves the disk")
+	}
 	noError(t, c.AwaitHealthy(testcluster.Timeout))
 	expect(0)
 	fill(1)
@@ -76,4 +81,33 @@ func switchAfterUpgrade(t *testing.T, released string, split bool) {
 	noError(t, c.AwaitHealthy(testcluster.Timeout))
 	run("eviction --evict none --yes", 0, "becomes durable")
 	expect(0)
+}
+
+// crashUntilSwitched kills all nodes ever later during the switch of database 1, until one attempt has been committed.
+// It calls aborted after each of the other attempts.
+func crashUntilSwitched(t *testing.T, c *testcluster.Cluster, aborted func()) {
+	for delay := time.Millisecond; delay < testcluster.Timeout; delay *= 4 {
+		admin, ended := c.Node(0).Client(t), make(chan struct{})
+		go func() {
+			defer close(ended)
+			admin.Do("NODE", "SETKIND", "CACHE", "1") //nolint:errcheck // the crash ends the connection
+		}()
+		time.Sleep(delay)
+		c.Kill()
+		<-ended
+		noError(t, c.Start())
+
+		// A colocation rule, which matches no key, can be added only after the interrupted switch has been decided.
+		if exit, out := tool(t, "colocate", fmt.Sprint("settled:", delay.Milliseconds()), "--yes", "--addr", c.Node(0).Addr()); exit != 0 {
+			t.Fatalf("after a crash at %s: %s", delay, out)
+		}
+		info, err := c.Node(0).Client(t).Do("INFO", "persistence")
+		noError(t, err)
+		if strings.Contains(fmt.Sprint(info), "cached_cache_databases:db1") {
+			t.Logf("the switch was committed within %s", delay)
+			return
+		}
+		aborted()
+	}
+	t.Fatal("the switch was never committed")
 }

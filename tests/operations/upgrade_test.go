@@ -97,7 +97,11 @@ func TestAnUpgradeUnderLoad(t *testing.T) {
 	for _, split := range []bool{false, true} {
 		t.Run(fmt.Sprint("the cache leaves the disk with split ", split), func(t *testing.T) {
 			t.Parallel()
-			switchAfterUpgrade(t, released, split)
+			switchAfterUpgrade(t, released, split, false)
+		})
+		t.Run(fmt.Sprint("all nodes crash while the cache leaves the disk with split ", split), func(t *testing.T) {
+			t.Parallel()
+			switchAfterUpgrade(t, released, split, true)
 		})
 	}
 	for _, tc := range cases {

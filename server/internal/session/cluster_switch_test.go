@@ -273,3 +273,33 @@ func TestCacheKeepsItsKeysIfItsLeaderCrashesDuringASplit(t *testing.T) {
 		})
 	}
 }
+
+// The home of a transaction remembers its outcome. If a crash empties the home, a participant that has prepared a
+// deletion must not keep the key.
+func TestDeletedKeysStayDeletedIfTwoNodesCrashAtAnyStepOfATransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := startKindCluster(t, "auto", "--evict-db", "1")
+		defer g.close()
+		defer g.kill()
+		g.changeLayout("NODE SPLIT")
+
+		for delay, acknowledged := time.Duration(0), false; !acknowledged; delay += linkDelay {
+			if delay > 50*linkDelay {
+				t.Fatal("the deletion was never acknowledged")
+			}
+			g.fill(1, "old")
+			client := g.dial(2)
+			client.expect("SELECT 1", "OK")
+			client.send("DEL " + kindKeys)
+			time.Sleep(delay)
+			synctest.Wait()
+			acknowledged = len(client.in) > 0
+
+			// The third node has a replica of two thirds of the partitions, and could continue with them.
+			g.crash(0, func() { g.crash(1, func() {}) })
+			g.await("a healthy cluster", g.healthy)
+			g.expectKeys(1, "-")
+			g.expectKeys(0, "job")
+		}
+	})
+}
