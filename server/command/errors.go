@@ -418,4 +418,5 @@ func errUnknownArgument(word []byte) protocol.Error {
 }
 
 // ErrMixesKinds refuses a request that needs both a cache database and a durable one.
-const ErrMixesKinds protocol.Error = "ERR a command, transaction or script cannot use both a cache database and a durable one, because they are stored in separate partitions"
+const ErrMixesKinds protocol.Error = "ERR a command, transaction or script cannot use both a cache database and a durable one, because they are stored in separate partitions. " +
+	"Send SELECT before a transaction or script, and FLUSHALL outside of one"
