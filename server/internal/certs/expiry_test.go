@@ -1,8 +1,11 @@
 package certs
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
+	"sync"
 	"testing"
 	"time"
 
@@ -48,4 +51,24 @@ func TestExpiryCoversEveryRoleAndOnlyLoadedFiles(t *testing.T) {
 	expect(9, 2, 3, 4, 1)
 	writeChain(f.dir, issue(99)) // does not match the key
 	expect(9, 2, 3, 4, 1)
+}
+
+func TestReloadNeverUndoesAChangeOfTheCertificate(t *testing.T) {
+	now, f := time.Now().Truncate(time.Second), newFixture(t)
+	dirs := []string{t.TempDir(), t.TempDir()}
+	for i, dir := range dirs {
+		peer.AuthorityUntil(t, dir, now.AddDate(0, 0, 1+i))
+	}
+	for round := range 300 {
+		var reloading sync.WaitGroup
+		reloading.Go(f.Reload)
+		runtime.Gosched()
+
+		dir := dirs[round%2]
+		err := errors.Join(f.cfg.Set([]string{"tls-cert-file", dir + "/cert.pem", "tls-key-file", dir + "/key.pem"}, true), f.Load())
+		reloading.Wait()
+		if got, want := f.Expiry().Server.NotAfter, now.AddDate(0, 0, 1+round%2); err != nil || !got.Equal(want) {
+			t.Fatalf("round %d: the certificate expires at %v, want %v: %v", round, got, want, err)
+		}
+	}
 }

@@ -38,7 +38,7 @@ func (s *Store) reload(force bool) {
 		return
 	}
 	first := s.current == ""
-	switch err := s.Load(); {
+	switch err := s.load(); {
 	case err == nil:
 		s.current, s.failed = files, ""
 		if !first || force {

@@ -59,6 +59,13 @@ func Settings() []string {
 // Load reads the certificates of the bus, the HTTP port and the client ports, where those use TLS.
 // It stops at the first error.
 func (s *Store) Load() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.load()
+}
+
+// load must be called with s.mu held. Otherwise a reload of the old files could finish after that of the new ones.
+func (s *Store) load() error {
 	set := readExpiry(s.cfg)
 	err := s.loadPorts()
 	if err == nil {
