@@ -44,8 +44,8 @@ func (l *ledger) watchMessages(f *testcluster.Cluster) (stop func()) {
 	var publishers, subscribers sync.WaitGroup
 	for _, node := range f.Nodes() {
 		publishers.Go(func() {
-			for conn := 0; sleepUnlessStopped(100*time.Millisecond, stopPublishing); conn++ {
-				m.publish(node, conn, stopPublishing)
+			for sleepUnlessStopped(100*time.Millisecond, stopPublishing) {
+				m.publish(node, int(l.publishers.Add(1)), stopPublishing)
 			}
 		})
 		subscribers.Go(func() {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
@@ -21,6 +22,10 @@ type ledger struct {
 	faults []string
 
 	jobsInDoubt int // pops of jobQueues whose outcome is unknown; each excuses one missing job
+
+	// publishers numbers the connections of all calls of watchMessages, because a node that was cut off
+	// can deliver the messages of one call to a subscriber of the next.
+	publishers atomic.Int64
 }
 
 func newLedger() *ledger {
