@@ -13,11 +13,13 @@ import (
 
 // TestCelery has 200 jobs and a chord done by a worker that is killed and by another, which
 // restores the jobs that the first had. A worker that is connected to a follower works on
-// while the leader dies. The order of events avoids two ways in which Celery stalls with any server:
+// while the leader dies. The order of events avoids three ways in which Celery stalls with any server:
 //
 //   - The first worker is killed while it sends nothing, so before its connections are cut. A worker that
 //     reconnects locks unacked_mutex and fetches jobs. Killing it then blocks all restores for five
 //     minutes, or loses the job that it has just popped.
+//   - The leader returns after the second worker has fetched the last job. Its return can disconnect subscribers. The
+//     worker then closes all of its connections, and loses a job that BRPOP has popped but that it has not read.
 //   - The chord ends after the failover. The client waits for its result in a pub/sub message,
 //     which it misses while it is disconnected.
 func TestCelery(t *testing.T) {
@@ -43,7 +45,7 @@ func TestCelery(t *testing.T) {
 		worker("second")
 		if !cut {
 			work.await(t, "done", 210)
-			s.killLeader()
+			s.killLeaderUntil(func() { work.await(t, "summing", 1) })
 		}
 		check(t, s.cluster.AwaitHealthy(patience)) // subscribers are disconnected at the latest when the failed node returns
 		if err := os.WriteFile(filepath.Join(dir, "failed-over"), nil, 0o600); err != nil {

@@ -117,6 +117,12 @@ func newScenario(t *testing.T, delay time.Duration, partitions string, viaVictim
 // killLeader kills a leader and starts it again once other nodes have taken over.
 func (s *scenario) killLeader() {
 	s.t.Helper()
+	s.killLeaderUntil(func() {})
+}
+
+// killLeaderUntil is like killLeader, but also waits for a function before the restart.
+func (s *scenario) killLeaderUntil(wait func()) {
+	s.t.Helper()
 	leaders, err := s.cluster.Leaders()
 	if err != nil {
 		s.t.Fatal(err)
@@ -131,6 +137,7 @@ func (s *scenario) killLeader() {
 		s.t.Fatal(err)
 	}
 	s.t.Logf("failover took %s", time.Since(began).Round(time.Millisecond))
+	wait()
 	if err := victim.Start(); err != nil {
 		s.t.Fatal(err)
 	}

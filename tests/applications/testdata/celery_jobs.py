@@ -19,6 +19,7 @@ def square(n):
 
 @app.task
 def total(numbers):
+    jobs.append("summing", len(numbers))
     while not os.path.exists("failed-over"):
         time.sleep(0.01)
     return sum(numbers)
