@@ -1,14 +1,18 @@
 package clustered
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
@@ -332,15 +336,26 @@ func TestCacheServesWhileAllDisksAreFull(t *testing.T) {
 			disks = append(disks, simdisk.New())
 			o.LogFS = disks[len(disks)-1]
 		}
-		startCacheWorld(t, c, 3, 0)
+		world := startCacheWorld(t, c, 3, 0)
 		w := harness.DialWire(t, c.Nodes[0].Addr()).WithPreciseErrors(t)
 		w.Run(t, "SELECT 1; SET page old; SELECT 0")
 
-		for _, disk := range disks {
+		// The simulated disk holds only the WAL. A node also probes its data directory, and retries the WAL
+		// whenever that succeeds. A directory in place of the reserve makes every probe fail.
+		synctest.Wait() // no probe is running
+		for i, disk := range disks {
 			disk.Fill()
+			reserve := filepath.Join(world.dirs[i], "reserve")
+			if err := errors.Join(os.Remove(reserve), os.MkdirAll(filepath.Join(reserve, "occupied"), 0o700)); err != nil {
+				t.Fatal(err)
+			}
 		}
-		c.Await("a refused job", func() bool { return strings.Contains(w.Do(t, "RPUSH jobs "+strings.Repeat("x", 8000)), "MISCONF") })
+		refusesJobs := func() bool { return strings.Contains(w.Do(t, "RPUSH jobs "+strings.Repeat("x", 8000)), "MISCONF") }
+		c.Await("a refused job", refusesJobs)
 		time.Sleep(time.Minute)
+		if !refusesJobs() {
+			t.Fatal("jobs are no longer refused with MISCONF")
+		}
 
 		for i, node := range c.Nodes {
 			key := fmt.Sprint("page", i)
