@@ -6,8 +6,11 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cachedserver/cached/client"
+	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/protocol"
 	"github.com/cachedserver/cached/tests/internal/harness"
@@ -158,6 +161,30 @@ func keyInSlot(slot int64) string {
 			return key
 		}
 	}
+}
+
+func TestStatusTellsWhichCostlyWorkloadsUseTheCache(t *testing.T) {
+	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
+		c.Start(3, cacheFlags("auto")...)
+		splitCache(t, c)
+		c.Network.Set(sim.Options{MinDelay: 10 * time.Millisecond, MaxDelay: 10 * time.Millisecond})
+
+		w := harness.DialWire(t, c.Nodes[0].Addr())
+		w.Run(t, "SELECT 1")
+		mset := "MSET"
+		for i := range 100 {
+			mset += fmt.Sprint(" page", i, " v")
+		}
+		var costly []cluster.CostlyWorkload
+		c.Await("a costly workload", func() bool {
+			w.Run(t, mset)
+			costly = c.Nodes[0].Node().Status(t.Context()).Costly
+			return len(costly) > 0
+		})
+		if want := (cluster.Workload{Kind: "command", Name: "mset", Cache: true}); costly[0].Workload != want {
+			t.Errorf("got %+v, want %+v", costly, want)
+		}
+	})
 }
 
 func TestNoRuleProtectsKeysInACacheDatabase(t *testing.T) {

@@ -22,6 +22,8 @@ type Workload struct {
 	Kind string `json:"kind"`           // script, function, queue or command
 	Name string `json:"name"`           // the SHA1 of a script, or the name of a function or command
 	Keys string `json:"keys,omitempty"` // the first keys of a queue, each in quotes
+
+	Cache bool `json:"cache,omitempty"` // it runs in a cache database, where colocation rules do not apply
 }
 
 // CostlyWorkload is a workload that is slow because no node can lead all of its partitions.

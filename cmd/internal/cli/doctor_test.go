@@ -101,6 +101,9 @@ func TestAClusterIsJudged(t *testing.T) {
 				{Workload: cluster.Workload{Kind: "queue", Name: "BRPOP", Keys: `"a" "b"`}, Partitions: 2},
 			}
 		}, open, []string{"script 0a1b locks up to 16 partitions", `BRPOP on "a" "b" locks up to 2 partitions`}},
+		"a costly workload in the cache": {func(s *cluster.Status) {
+			s.Costly = []cluster.CostlyWorkload{{Workload: cluster.Workload{Kind: "command", Name: "EXEC", Cache: true}, Partitions: 9}}
+		}, open, []string{"| give all keys that it uses the same hash tag. It runs in a cache database"}},
 		"colocated keys with room": {func(s *cluster.Status) { s.Colocation = &cluster.ColocationStatus{Bytes: 60, Room: 100} }, open, nil},
 		"colocated keys near their limit": {func(s *cluster.Status) {
 			s.Colocation = &cluster.ColocationStatus{Bytes: 80, Room: 100, Nodes: []string{"na", "nb"}}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/layout"
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/shard/host"
@@ -68,7 +69,9 @@ func (co *coordinator) noteWorkload(began time.Time) {
 	switch {
 	case len(list) < 2:
 	case !placer.CanShareLeader(list):
-		placer.NoteCost(workloadOf(t), len(list), time.Since(began))
+		w := workloadOf(t)
+		w.Cache = co.layout().Kind() == layout.Cache
+		placer.NoteCost(w, len(list), time.Since(began))
 	case co.group[0].co.grouped() || !slices.Contains(list, co.id.Home):
 		placer.NoteTransaction(list) // CountLinks has included partitions that only the group needs
 	}
