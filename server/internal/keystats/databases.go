@@ -38,7 +38,7 @@ type databaseSample struct {
 	list []activity.DatabaseStats
 }
 
-// SampleDatabases records the counters from which recent rates are computed. Call it at startup and every few seconds.
+// SampleDatabases records the counters from which recent rates are computed. Call it every few seconds.
 func (r *Reporter) SampleDatabases() {
 	h, sample := &r.history, databaseSample{time.Now(), r.LocalDatabases()}
 	h.mu.Lock()
@@ -52,9 +52,6 @@ func (r *Reporter) SampleDatabases() {
 func (h *databaseHistory) rates(now *activity.DatabaseStats) activity.DatabaseRates {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.samples) == 0 {
-		return activity.DatabaseRates{}
-	}
 
 	var was activity.DatabaseStats
 	for _, d := range h.samples[0].list {

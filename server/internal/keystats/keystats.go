@@ -54,7 +54,10 @@ type Reporter struct {
 const maxTasks = 256
 
 // New returns a Reporter. It starts no background work.
-func New(o Options) *Reporter { return &Reporter{o: o} }
+func New(o Options) *Reporter {
+	// All counters begin at zero. The first real sample may come after the first requests.
+	return &Reporter{o: o, history: databaseHistory{samples: []databaseSample{{at: time.Now()}}}}
+}
 
 // Close stops all scans and waits until the keyspace is no longer used.
 func (r *Reporter) Close() {
