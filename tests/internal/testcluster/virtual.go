@@ -70,20 +70,31 @@ func (c *InProcess) virtualFlags(dir string) []string {
 	return append(virtual.Flags(), virtual.ClusterFlags(cluster.NodeID(fmt.Sprint("n", i+1)))...)
 }
 
-// balanced reports whether the nodes agree on the leaders, and their shares differ by at most one partition.
-// The leaders of a cache follow Sentinel's master instead.
+// balanced reports whether the nodes agree on the leaders, and their shares of the durable partitions differ by
+// at most one. If there is a Sentinel master, it must lead an unsplit cache.
 func (c *InProcess) balanced() bool {
-	first := c.Nodes[0].Node().Topology().Partitions
+	first := c.Nodes[0].Node().Topology()
 	var led []int
-	for i, srv := range c.Nodes {
+	for _, srv := range c.Nodes {
 		for p, partition := range srv.Node().Topology().Partitions {
-			if p >= len(first) || partition.Leader != first[p].Leader {
+			if p >= len(first.Partitions) || partition.Leader != first.Partitions[p].Leader {
 				return false
 			}
 		}
-		led = append(led, c.PartitionsLed(i))
+		share := 0
+		for p := range first.Layout().Durable().All() {
+			if first.Partitions[p].Leader == srv.Node().ID() {
+				share++
+			}
+		}
+		led = append(led, share)
 	}
-	return slices.Max(led)-slices.Min(led) <= 1 || c.Nodes[0].Node().Topology().Layout().Cache().Count() > 0
+
+	cache, master := first.Layout().Cache(), c.Nodes[0].Node().Meta().Designated.Node
+	if cache.Count() == 1 && master != "" && first.Partition(cache.First()).Leader != master {
+		return false
+	}
+	return slices.Max(led)-slices.Min(led) <= 1
 }
 
 // setBusLatency sets the delay between virtual nodes. It must be zero during a resync: see virtual.ClusterFlags.
