@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -69,12 +68,11 @@ func TestCachedKeysAreStrictUnlessExempted(t *testing.T) {
 		change(`CONFIG SET strict-keys "* !cache:"`)
 		checkOrder("job:")
 
-		// With a fixed delay, and without the read leases of the histories, the durations count hops.
-		c.Network.Set(sim.Options{MinDelay: time.Millisecond})
-		time.Sleep(10 * time.Second)
-		strict, exempt := pipelineTime(t, c, "session:"), pipelineTime(t, c, "cache:")
-		if exempt > strict/2 {
-			t.Errorf("a pipeline takes %v on exempt keys and %v on strict keys, so exempt keys wait for each other", exempt, strict)
+		if overtakes(t, c, "session:") {
+			t.Error("a write to a strict key has overtaken an earlier one")
+		}
+		if !overtakes(t, c, "cache:") {
+			t.Error("writes to exempt keys wait for each other")
 		}
 	})
 }
@@ -117,19 +115,27 @@ func orderedHistory(t *testing.T, c *testcluster.InProcess, keys []string) (hist
 	return history
 }
 
-// pipelineTime returns the virtual time that 100 pipelined writes take.
-func pipelineTime(t *testing.T, c *testcluster.InProcess, prefix string) time.Duration {
-	const commands = 100
-	var pipeline strings.Builder
-	for i := range commands {
-		fmt.Fprintf(&pipeline, "SET %s%d x\r\n", prefix, i)
+// overtakes pipelines two writes through node 0 while it cannot reach the leader of the first.
+// It reports whether the second write takes effect before the first.
+func overtakes(t *testing.T, c *testcluster.InProcess, prefix string) bool {
+	keys := slices.DeleteFunc(keysOfDifferentLeaders(c, prefix), func(key string) bool { return c.Leader(key) == 0 })
+	first, second := keys[0], keys[1]
+	written := func(key string) bool {
+		return harness.DialWire(t, c.Nodes[c.Leader(key)].Addr()).Do(t, "GET "+key) == `"pipelined"`
 	}
-	w, began := harness.DialWire(t, c.Nodes[0].Addr()), time.Now()
-	fmt.Fprint(w.Conn, pipeline.String())
-	for range commands {
+
+	from, to := c.Nodes[0].Node().ID(), c.Nodes[c.Leader(first)].Node().ID()
+	c.Network.Cut(from, to)
+	w := harness.DialWire(t, c.Nodes[0].Addr())
+	fmt.Fprintf(w.Conn, "SET %s pipelined\r\nSET %s pipelined\r\n", first, second)
+	time.Sleep(50 * time.Millisecond) // many round trips, but too short to detect the cut
+	overtook := written(second) && !written(first)
+	c.Network.Heal(from, to)
+
+	for range 2 {
 		if got := w.Reply(t); got != "OK" {
 			t.Fatalf("SET returned %s", got)
 		}
 	}
-	return time.Since(began)
+	return overtook
 }
