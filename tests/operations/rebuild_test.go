@@ -80,7 +80,13 @@ func TestSmallNodeDoesWithoutItsReplica(t *testing.T) {
 	// The replica returns when it fits, and goes again when the cache outgrows it.
 	wantReply(t, n, "FLUSHALL", "OK")
 	noError(t, c.AwaitHealthy(testcluster.Timeout))
-	storePages(t, n, 0, 1000)
+
+	// Until then, leaders evict to fit the small node. A single burst can end between two of its reports, with
+	// so many keys evicted that the rest fits. The pages are therefore stored again, as an application would do.
+	noError(t, n.AwaitStatus("the replica goes", testcluster.Timeout, func(s *cluster.Status) bool {
+		storePages(t, n, 0, 1000)
+		return strings.Contains(fmt.Sprint(s.Problems), tooSmall)
+	}))
 	awaitProblem(t, n, small, tooSmall)
 	storePages(t, n, 0, 1300)
 	wantReply(t, n, "DBSIZE", "1300")
