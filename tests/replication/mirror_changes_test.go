@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,13 +67,15 @@ func TestMirrorSendsExactlyTheChangedKeys(t *testing.T) {
 				l.away.Run(t, "FLUSHALL; SELECT 0; MSET k:a old k:b old k:c old; SELECT 1; MSET k:a old k:b old k:c old")
 				l.home.Run(t, c.write)
 				l.home.Run(t, "EXISTS k:a k:b k:c") // waits until all partitions have finished a transaction
-				l.settle(t)
-				var changed []string
-				for _, key := range strings.Fields("0a 0b 0c 1a 1b 1c") {
-					if l.away.Run(t, "SELECT "+key[:1]); l.away.Do(t, "GET k:"+key[1:]) != `"old"` {
-						changed = append(changed, key)
-					}
+
+				// A change counts in to-send only once it is marked, so settle alone could return too early.
+				isKept := func(key string) bool {
+					l.away.Run(t, "SELECT "+key[:1])
+					return l.away.Do(t, "GET k:"+key[1:]) == `"old"`
 				}
+				l.to.Await("the changes of "+c.write, func() bool { return !slices.ContainsFunc(strings.Fields(c.changed), isKept) })
+				l.settle(t)
+				changed := slices.DeleteFunc(strings.Fields("0a 0b 0c 1a 1b 1c"), isKept)
 				if got := strings.Join(changed, " "); got != c.changed {
 					t.Errorf("%s changed %q on the target, want %q", c.write, got, c.changed)
 				}
