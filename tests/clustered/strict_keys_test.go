@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -68,11 +70,13 @@ func TestCachedKeysAreStrictUnlessExempted(t *testing.T) {
 		change(`CONFIG SET strict-keys "* !cache:"`)
 		checkOrder("job:")
 
-		if overtakes(t, c, "session:") {
-			t.Error("a write to a strict key has overtaken an earlier one")
-		}
-		if !overtakes(t, c, "cache:") {
-			t.Error("writes to exempt keys wait for each other")
+		for _, pairs := range []int{1, 50} { // a long pipeline on strict keys runs as a transaction
+			if overtakes(t, c, "session:", pairs) {
+				t.Errorf("%d pairs: a write to a strict key has overtaken an earlier one", pairs)
+			}
+			if !overtakes(t, c, "cache:", pairs) {
+				t.Errorf("%d pairs: writes to exempt keys wait for each other", pairs)
+			}
 		}
 	})
 }
@@ -115,24 +119,24 @@ func orderedHistory(t *testing.T, c *testcluster.InProcess, keys []string) (hist
 	return history
 }
 
-// overtakes pipelines two writes through node 0 while it cannot reach the leader of the first.
-// It reports whether the second write takes effect before the first.
-func overtakes(t *testing.T, c *testcluster.InProcess, prefix string) bool {
+// overtakes pipelines pairs of writes through node 0 while it cannot reach the leader of the first key.
+// It reports whether a write to the second key takes effect before the first.
+func overtakes(t *testing.T, c *testcluster.InProcess, prefix string, pairs int) bool {
 	keys := slices.DeleteFunc(keysOfDifferentLeaders(c, prefix), func(key string) bool { return c.Leader(key) == 0 })
-	first, second := keys[0], keys[1]
+	first, second, value := keys[0], keys[1], fmt.Sprint("pipelined", pairs)
 	written := func(key string) bool {
-		return harness.DialWire(t, c.Nodes[c.Leader(key)].Addr()).Do(t, "GET "+key) == `"pipelined"`
+		return harness.DialWire(t, c.Nodes[c.Leader(key)].Addr()).Do(t, "GET "+key) == strconv.Quote(value)
 	}
 
 	from, to := c.Nodes[0].Node().ID(), c.Nodes[c.Leader(first)].Node().ID()
 	c.Network.Cut(from, to)
 	w := harness.DialWire(t, c.Nodes[0].Addr())
-	fmt.Fprintf(w.Conn, "SET %s pipelined\r\nSET %s pipelined\r\n", first, second)
+	fmt.Fprint(w.Conn, strings.Repeat(fmt.Sprintf("SET %s %s\r\nSET %s %s\r\n", first, value, second, value), pairs))
 	time.Sleep(50 * time.Millisecond) // many round trips, but too short to detect the cut
 	overtook := written(second) && !written(first)
 	c.Network.Heal(from, to)
 
-	for range 2 {
+	for range 2 * pairs {
 		if got := w.Reply(t); got != "OK" {
 			t.Fatalf("SET returned %s", got)
 		}
