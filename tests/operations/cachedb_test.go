@@ -143,8 +143,8 @@ func TestToolsDescribeTheCache(t *testing.T) {
 			survivor = n
 		}
 	}
-	awaitEvent(t, survivor, " is ready")
-	for _, n := range holders { // otherwise one could take over before it is killed
+	awaitEvent(t, survivor, survivor.ID+" is ready") // it ignores earlier resets
+	for _, n := range holders {                      // otherwise one could take over before it is killed
 		noError(t, n.Pause())
 	}
 	for _, n := range holders {

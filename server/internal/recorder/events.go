@@ -90,7 +90,7 @@ func (r *Recorder) noteCacheResets(at time.Time, resets int) {
 	if r.wasReady && resets > r.cacheResets {
 		r.events.Record(at, report(activity.KindEviction, "the cache restarted empty after a failure"))
 	}
-	r.cacheResets, r.wasReady = resets, r.wasReady || r.ready
+	r.cacheResets = resets
 }
 
 // noteDiskSpace records when the disk begins to limit the cache.
@@ -162,6 +162,7 @@ func (r *Recorder) noteReadiness(at time.Time, why error) {
 		r.events.Add(at, "this node is ready")
 	}
 	r.ready = why == nil
+	r.wasReady = r.wasReady || r.ready
 }
 
 const (

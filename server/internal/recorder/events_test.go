@@ -123,3 +123,11 @@ func TestRecreatedPartitionsAreReportedOnce(t *testing.T) {
 	l.note(&events, time.Unix(5, 0), list, false)
 	expectTexts(t, &events, "partitions restarted from the replicas on a, so acknowledged writes may be lost (2 partitions)")
 }
+
+func TestCacheResetsAreRecordedOnceTheNodeHasBeenReady(t *testing.T) {
+	r, at := New(Options{}), time.Now()
+	r.noteCacheResets(at, 2) // replayed from old metadata
+	r.noteReadiness(at, nil)
+	r.noteCacheResets(at.Add(time.Second), 3)
+	expectTexts(t, &r.events, "this node is ready", "the cache restarted empty after a failure")
+}
