@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server/internal/servertest"
 	"github.com/cachedserver/cached/server/internal/session"
@@ -188,6 +189,11 @@ func TestUnreadJobsOfAnySizeArePutBackInOrder(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			v := startVirtual(t, nodes, "--save", "")
 			defer v.close()
+			if nodes > 1 {
+				// The delay lets the node read all requests before its first reply. A reader that waits for the mutex
+				// of a blocked writer would stop the virtual clock.
+				v.network.Set(sim.Options{MinDelay: 10 * time.Microsecond})
+			}
 			producer := v.clients[0]
 			for _, c := range []struct{ jobs, size int }{{3, 1 << 20}, {400, 4}, {50, 5 << 10}} {
 				jobs := make([]string, c.jobs)
