@@ -101,7 +101,7 @@ func (srv *Server) openDataImport() {
 	srv.dataImport = dataimport.New(dataimport.Options{
 		Config: srv.config, Engine: srv.engine, Disk: srv.disk, Shutdown: srv.shutdown, Logger: srv.logger, Now: srv.Now,
 		Functions: scripting.SharedLibraryStore{LibraryStore: srv.libraries(), Catalog: srv.shared}, Log: srv.cluster.seed,
-		ReleaseBinaryPages: srv.o.ReleaseBinaryPages,
+		Heap: srv.heap, ReleaseBinaryPages: srv.o.ReleaseBinaryPages,
 	})
 }
 

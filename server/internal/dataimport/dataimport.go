@@ -29,6 +29,7 @@ type Options struct {
 	Engine    *engine.Engine
 	Disk      *persist.Disk
 	Functions persist.Functions // stores libraries on all nodes
+	Heap      interface{ AddOffHeap(delta int64) }
 	Log       interface{ AdoptSeed() error }
 	Shutdown  interface{ RequestNow() }
 	Logger    *slog.Logger
@@ -148,6 +149,9 @@ const replicationBuffers = 4 << 20
 func (i *Importer) makeRoomForReplication() {
 	ks := i.o.Engine.Keyspace()
 	room, before := min(clustersetup.LogBytes(i.o.Config)+replicationBuffers, reserve.LargestMargin.Of(ks.MaxMemory())), ks.Stats().Evicted
+	// The room is not allocated yet. A measurement of the heap would otherwise deduct it from the heap's own charge.
+	i.o.Heap.AddOffHeap(room)
+	defer i.o.Heap.AddOffHeap(-room)
 	ks.Charge(reserve.Heap, room)
 	defer ks.Charge(reserve.Heap, -room)
 	i.evictUnreplicated(i.o.Now().UnixMilli())
