@@ -11,6 +11,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/auth"
 	"github.com/cachedserver/cached/server/internal/request"
 	"github.com/cachedserver/cached/server/network"
+	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/stats"
 )
 
@@ -43,6 +44,8 @@ type blockingCall struct {
 type blockedCount struct {
 	n     atomic.Int64
 	timed atomic.Int64 // with an alarm
+
+	alarms host.Tasks // the running alarms, which use the keyspace
 
 	transactions atomic.Int64 // started so far by blocking commands with keys in several partitions
 
@@ -122,13 +125,16 @@ func (w *blockingCall) arm(again int64) {
 // now is the time by the clock that the call began with.
 func (w *blockingCall) now() int64 { return w.at + time.Since(w.began).Milliseconds() }
 
-// ring is what the alarm does. It may come when the wait is over.
+// ring is what the alarm does. It may come when the wait is over, and even after the node has closed.
 func (w *blockingCall) ring() {
-	if till := w.waiter.Till(); till != 0 && till <= w.now() {
-		w.giveUp("")
-	} else if srv := w.of.session.srv; !srv.engine.RunAgain(w.waiter, srv.clock.Millis()) {
-		w.arm(w.waiter.Again())
-	}
+	srv := w.of.session.srv
+	srv.blocked.alarms.Run(func() {
+		if till := w.waiter.Till(); till != 0 && till <= w.now() {
+			w.giveUp("")
+		} else if !srv.engine.RunAgain(w.waiter, srv.clock.Millis()) {
+			w.arm(w.waiter.Again())
+		}
+	})
 }
 
 // giveUp ends the wait with the reply of one that found nothing, or with an error. False: it had

@@ -71,3 +71,20 @@ func TestShutdownLetsAWorkerRecordItsLastJob(t *testing.T) {
 		other.Expect("HSET unacked first 1", "(integer) 1", "LLEN q", "(integer) 1")
 	})
 }
+
+// A timer that has fired cannot be stopped, so its function may run after the node has unmapped its keyspace.
+func TestLateAlarmDoesNotUseAClosedKeyspace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := startVirtual(t, 1, "--save", "")
+		v.clients[0].Do("LEASE k FOR 60000")
+		newClient(t, v.ports[0].Dial()).Send("LEASE k WAIT 600000")
+		synctest.Wait()
+		alarms := v.servers[0].Sessions().Alarms()
+		v.close()
+
+		if len(alarms) != 1 {
+			t.Fatalf("%d clients were blocked, want 1", len(alarms))
+		}
+		alarms[0]() // an access to the keyspace would crash the process
+	})
+}

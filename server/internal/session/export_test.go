@@ -223,3 +223,13 @@ func (s *session) PerformAfterEviction(name string, out *protocol.Writer) {
 	l.call.Cmd, l.call.Args, l.evictFirst = s.srv.table.Lookup([]byte(name)), [][]byte{[]byte(name)}, true
 	s.newWorkerCall(l).perform()
 }
+
+// Alarms returns the functions that the timers of the blocked sessions call.
+func (srv *Service) Alarms() (alarms []func()) {
+	for _, s := range srv.sessions() {
+		if w := s.blockedIn(); w != nil {
+			alarms = append(alarms, w.ring)
+		}
+	}
+	return alarms
+}

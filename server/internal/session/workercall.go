@@ -340,9 +340,10 @@ func (srv *Service) makeRoom(now int64, protected bool) bool {
 	}
 }
 
-// AwaitWorkers waits until all commands on workers have ended. Afterwards, popped elements are no longer put back,
-// because the log is about to close.
+// AwaitWorkers waits until all commands on workers, and all alarms, have ended. Afterwards, popped elements are no
+// longer put back, because the log is about to close.
 func (srv *Service) AwaitWorkers() {
+	srv.blocked.alarms.Close()
 	srv.readers.Wait()
 	srv.workers.Wait()
 	srv.blocked.logClosed.Store(true)

@@ -28,8 +28,8 @@ func (ts *Tasks) Go(f func()) bool {
 	return true
 }
 
-// run is like Go, but uses the caller's goroutine.
-func (ts *Tasks) run(f func()) {
+// Run is like Go, but uses the caller's goroutine.
+func (ts *Tasks) Run(f func()) {
 	if ts.enter() {
 		defer ts.work.Done()
 		f()

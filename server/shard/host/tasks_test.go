@@ -17,7 +17,7 @@ func TestCloseWaitsForTasksAndBeginsNoMore(t *testing.T) {
 		if !ts.Go(slow) {
 			t.Fatal("nothing begins before close")
 		}
-		time.AfterFunc(500*time.Millisecond, func() { ts.run(func() { time.Sleep(time.Second); ended.Add(1) }) })
+		time.AfterFunc(500*time.Millisecond, func() { ts.Run(func() { time.Sleep(time.Second); ended.Add(1) }) })
 		time.Sleep(600 * time.Millisecond)
 		ts.Close()
 		if n := ended.Load(); n != 2 {
@@ -26,6 +26,6 @@ func TestCloseWaitsForTasksAndBeginsNoMore(t *testing.T) {
 		if ts.Go(slow) {
 			t.Error("a task began after close")
 		}
-		ts.run(func() { t.Error("a timer's work began after close") })
+		ts.Run(func() { t.Error("a timer's work began after close") })
 	})
 }
