@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -170,10 +171,18 @@ func TestScriptThatLocksAllStripesGetsMemoryForReply(t *testing.T) {
 
 func TestScriptThatHasPublishedNeverRunsAgain(t *testing.T) {
 	_, c := startFullWithHeap(t, &modelHeap{})
-	c.Do(`EVAL "for i = 1, 2 do redis.call('HRANDFIELD', 'hash', -30 * i, 'WITHVALUES') redis.call('PUBLISH', 'c', i) end" 0`)
+	c.Expect(`EVAL "for i = 1, 2 do redis.call('HRANDFIELD', 'hash', -30 * i, 'WITHVALUES') redis.call('PUBLISH', 'c', i) end" 0`, "(nil)")
 	if got := string(c.Do("INFO commandstats").Str); !strings.Contains(got, "cmdstat_publish:calls=2,") {
 		t.Errorf("want 2 calls of PUBLISH:\n%s", got)
 	}
+}
+
+func TestGarbageDoesNotExhaustTheOverdraftOfAScript(t *testing.T) {
+	_, c := startFullWithHeap(t, &modelHeap{})
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // only the script can start a collection
+
+	// After DBSIZE and PUBLISH, nothing can be evicted for the script, and it cannot run again.
+	c.Expect(`EVAL "redis.call('DBSIZE') redis.call('PUBLISH', 'c', 1) for i = 1, 10 do local s = string.rep('x', 2e6) end return 1" 0`, "(integer) 1")
 }
 
 func TestResultOfScriptMayUseAllWorkingMemory(t *testing.T) {

@@ -116,14 +116,11 @@ func (b *budget) adopt(n int64) error {
 // weigh checks the growth of the heap, including coming bytes, and reserves it.
 func (b *budget) weigh(coming int64) error {
 	r := b.run
-	size, limit := b.growth()+coming, r.Limits.Memory
+	limit := r.Limits.Memory
 	if r.Budget != nil { // the script's writes are on the same heap, but have their own limit and reservation
 		limit += r.Budget.Covered(command.Effects)
 	}
-	if size > limit && r.Collect != nil {
-		r.Collect()
-		size = b.growth() + coming
-	}
+	size := b.sizeWithin(limit, coming)
 	if size > limit {
 		return r.memoryLimit(r.Limits.Memory)
 	}
@@ -146,10 +143,21 @@ func (b *budget) weigh(coming int64) error {
 	// All scripts share one overdraft.
 	own := r.Budget.Attempt().Reservation
 	others := max(r.Budget.Node.Reservations().Stats().Overdraft-own.Size(), 0)
-	if limit := max(r.Budget.Overdraft()-others, reserve.Slack); missing > limit && b.growth()+coming > limit {
+	if limit := max(r.Budget.Overdraft()-others, reserve.Slack); missing > limit && b.sizeWithin(limit, coming) > limit {
 		return r.memoryLimit(limit)
 	}
 	return nil
+}
+
+// sizeWithin returns the growth of the heap, including coming bytes. If that exceeds limit, it collects the garbage
+// and measures again.
+func (b *budget) sizeWithin(limit, coming int64) int64 {
+	size := b.growth() + coming
+	if size > limit && b.run.Collect != nil {
+		b.run.Collect()
+		size = b.growth() + coming
+	}
+	return size
 }
 
 // sizeWhileDeleting returns the memory to reserve for the values of a script that deletes keys. Its heap consists mostly
