@@ -19,7 +19,7 @@ func TestInitSaysWhatCanBeEvicted(t *testing.T) {
 		"g --evict-db 1":                   "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/0\n  Cache:                    rediss://app:PASSWORD@[2001:db8::1]:6379/1\n",
 		"h --evict-db 1,0 --evict page:":   "locks: rediss://app:PASSWORD@[2001:db8::1]:6379/2",
 		"k --evict-db 1 --hosts b.example": "4 times the size of the other keys, plus 256 MiB.\nOne of the three hosts may be small",
-		"l --evict-db 1 --evict page:":     "never reaches a disk or a backup.\nEach host needs 4 times its maxmemory",
+		"l --evict-db 1 --evict page:":     "moves it off the disk.\nEach host needs 4 times its maxmemory",
 		"i --evict all":                    "may use 75% of its host's memory",
 		"j --evict all --maxmemory 4gb":    "may use 4gb of memory",
 		"e --evict none --port 50000":      "[2001:db8::1]:53000,a.example:53000",

@@ -162,7 +162,10 @@ func writeDiskSummary(w io.Writer, s provision.Settings) {
 	}
 
 	if caches := cacheDatabasesOf(s); len(caches) > 0 {
-		fmt.Fprintf(w, "The cache in %s has two replicas, and never reaches a disk or a backup.\n", retention.NameDatabases(caches))
+		// The hosts may get a dump.rdb after this run, so the exception is always printed.
+		fmt.Fprintf(w, "The cache in %s has two replicas and reaches no disk or backup, unless the cluster starts from a dump.rdb or an append-only log.\n",
+			retention.NameDatabases(caches))
+		fmt.Fprintln(w, "In that case it is stored like the other keys, and cached doctor prints the command that moves it off the disk.")
 	}
 	if evictsOnlyCaches(s) {
 		fmt.Fprintf(w, "Each host needs disk space of %d times the size of the other keys, plus %s.\n", diskspace.Factor, size(diskspace.Overhead))
