@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// These policies keep collections without a TTL, such as queues and tag sets, longer than cached values. Their
-// names start with "volatile-" because libraries check for that: Symfony then trusts its tag sets, and BullMQ and
-// Sidekiq still warn, because their locks can be evicted.
+// Under these policies, no cached value outlives the tag set or counter that would invalidate it. Their names start
+// with "volatile-" because libraries check for that: Symfony then trusts its tag sets, and BullMQ and Sidekiq still
+// warn, because their locks can be evicted.
 const (
-	ValuesOnly  = "volatile-or-string" // never evicts such collections
-	ValuesFirst = "volatile-first"     // evicts them when no cached value is left
+	ValuesOnly  = "volatile-or-string" // never evicts a collection or an integer without a TTL
+	ValuesFirst = "volatile-first"     // evicts any key, but a tag set or counter only after the values that it could describe
 )
 
 // Adaptive is the policy whose algorithm ValuesOnly and ValuesFirst use. In a rule, it works like ValuesFirst.

@@ -17,6 +17,7 @@ func (e *Engine) Expire(now int64) (more bool) {
 // what is over the bound. True: there is more to do.
 func (e *Engine) Maintain(now int64) (more bool) {
 	busy := e.ks.Maintain(maintainStep)
+	busy = e.ks.EnforceCutoffs(now) || busy
 	return e.PerformEvictions(now) == EvictRunning && !e.EvictionPaused() || e.thin(now) || busy
 }
 

@@ -12,6 +12,10 @@ const (
 
 // Record writes one key of a snapshot.
 func (w *Writer) Record(r *store.Record) error {
+	if w.stamps {
+		w.created = r.Created
+	}
+
 	leased, dead := r.Leased()
 	switch {
 	case leased:

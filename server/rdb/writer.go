@@ -11,14 +11,16 @@ import (
 
 // Writer writes one file.
 type Writer struct {
-	a     Appender
-	w     io.Writer
-	sums  bool
-	crc   uint64
-	db    int
-	bytes int64
-	err   error
-	plain bool
+	a       Appender
+	w       io.Writer
+	sums    bool
+	crc     uint64
+	db      int
+	bytes   int64
+	err     error
+	plain   bool
+	created uint32 // of the next key; 0: none is written
+	stamps  bool
 
 	flushAt int
 }
@@ -31,6 +33,7 @@ type Options struct {
 	Compress bool // rdbcompression
 	Checksum bool // rdbchecksum
 	Plain    bool // what Redis 7.2 does not know is a fault
+	Created  bool // the idle time of a key holds its store.Record.Created, which only a partition's snapshot needs
 	FlushAt  int  // bytes that are buffered before a write; 0 means 64 KiB
 }
 
@@ -39,7 +42,7 @@ const flushAt = 64 << 10
 
 // NewWriter writes the header of a file.
 func NewWriter(w io.Writer, o Options) *Writer {
-	wr := &Writer{w: w, sums: o.Checksum, db: -1, plain: o.Plain, flushAt: cmp.Or(o.FlushAt, flushAt)}
+	wr := &Writer{w: w, sums: o.Checksum, db: -1, plain: o.Plain, stamps: o.Created, flushAt: cmp.Or(o.FlushAt, flushAt)}
 	if o.Compress {
 		wr.a.Compress()
 	}
@@ -85,6 +88,10 @@ func (w *Writer) key(db int, t Type, key []byte, expireAt int64) {
 	if expireAt != 0 {
 		w.a.byte(opExpireMs)
 		w.a.Buf = binary.LittleEndian.AppendUint64(w.a.Buf, uint64(expireAt))
+	}
+	if w.created != 0 {
+		w.a.byte(opIdle)
+		w.a.length(uint64(w.created))
 	}
 	w.a.byte(t.number())
 	w.a.string(key)

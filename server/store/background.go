@@ -22,7 +22,9 @@ func always() bool { return true }
 // change meanwhile, so a shortage under an earlier limit never evicts a key under a later policy.
 func (ks *Keyspace) EvictIf(now int64, needed func() bool) bool {
 	ks.RankAt(now)
-	return ks.FreeDead(now) || ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed, Departure{CauseMaxMemory, now}) })
+	return ks.FreeDead(now) || ks.evictWithCutoffs(nil, now, needed, func() bool {
+		return ks.tryPools(func(p pool) bool { return ks.evictFrom(p, needed, Departure{CauseMaxMemory, now}) })
+	})
 }
 
 // FreeDead frees some garbage, expired keys or flushed keys, and reports whether there were any.
@@ -128,10 +130,10 @@ func (s *stripe) evictLocked(g *prefixGroup, next uint64, why Departure) bool {
 
 // victim asks the policy and remembers how cold its victim is.
 func (s *stripe) victim() (handle uint32, cold uint64) {
-	handle, cold = s.ks.rank(s.policy) // during a change, what has moved to it is colder than the rest
+	handle, cold = s.rank(s.policy) // during a change, what has moved to it is colder than the rest
 	if cold == 0 && s.change != nil {
 		s.advance()
-		if handle, cold = s.ks.rank(s.policy); cold == 0 && s.change != nil {
+		if handle, cold = s.rank(s.policy); cold == 0 && s.change != nil {
 			s.cold.Store(coldnessUnknown) // to be asked again, with the lock free in between
 			return 0, 0
 		}

@@ -14,6 +14,7 @@ type entryDelta struct {
 	payload  delta
 	expireAt int64
 	db       int32
+	created  uint32
 	kind     Kind
 	enc      uint8
 }
@@ -72,7 +73,7 @@ func (p *snapshotView) compactRecord(r *Record) bool {
 	if r.dictionary != nil {
 		old = decompress(nil, old, r.leased, r.dictionary)
 	}
-	d := entryDelta{makeDelta(old, p.plainPayload(e)), r.ExpireAt, int32(r.DB), r.Kind, r.enc}
+	d := entryDelta{makeDelta(old, p.plainPayload(e)), r.ExpireAt, int32(r.DB), r.Created, r.Kind, r.enc}
 	if p.deltas == nil {
 		p.deltas = map[uint32]entryDelta{}
 	}
@@ -100,7 +101,7 @@ func (p *snapshotView) takeDelta(handle uint32) (r Record, ok bool) {
 	delete(p.deltas, handle)
 	p.sn.charge(-d.payload.heapBytes(), -d.payload.heapBytes())
 	e := entry(p.heap.Bytes(handle))
-	r = Record{DB: int(d.db), Key: slices.Clone(p.s.key(e)), Kind: d.kind, ExpireAt: d.expireAt, enc: d.enc}
+	r = Record{DB: int(d.db), Key: slices.Clone(p.s.key(e)), Kind: d.kind, ExpireAt: d.expireAt, Created: d.created, enc: d.enc}
 	r.payload = d.payload.apply(p.plainPayload(e))
 	r.leased = encodingOf[d.kind][d.enc] == Leased
 	r.dead = r.leased && !p.ledger.current(r.payload)

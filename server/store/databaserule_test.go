@@ -85,9 +85,14 @@ func TestACacheDatabaseTakesNoMoreMemoryPerKeyThanTheNodesPolicy(t *testing.T) {
 		return ks.stripes[0].policyBytes()
 	}
 
-	plain, ruled := metadata("allkeys-adaptive"), metadata("noeviction", Prefix{Name: DatabaseRule(1), Policy: "allkeys-adaptive"})
+	plain, ruled := metadata("volatile-first"), metadata("noeviction", Prefix{Name: DatabaseRule(1), Policy: "allkeys-adaptive"})
 	if ruled > plain {
 		t.Errorf("the rule's policy takes %d bytes, the node's %d", ruled, plain)
+	}
+
+	// Index segments have handles too, and the last page is partly used.
+	if perKey := float64(plain-metadata("allkeys-adaptive")) / 20_000; perKey > 4.15 {
+		t.Errorf("the stamps take %.2f bytes per key, want 4", perKey)
 	}
 }
 

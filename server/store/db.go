@@ -36,6 +36,8 @@ type view struct {
 	loading   bool // see SetLoading
 	wrote     bool
 	evictsFor Cause // see SetEvictionCause
+	sweep     Sweep // see SetSweep
+	created   stamp // see SetCreated
 	lookups   lookupState
 	sampled   heldAccesses
 
@@ -342,6 +344,9 @@ func (db *DB) at(s *stripe, handle uint32) (Value, bool) {
 // access marked. An expired key is absent, but stays for ExpireStep.
 func (db *DB) Get(key []byte) (Value, bool) {
 	s, handle, hash, e := db.lookupEntry(key)
+	if s.ks.CutoffIsUrgent() && handle != 0 && db.v.readsAlone() && s.isCutOff(db.n, handle) {
+		handle = 0
+	}
 	db.v.noteRead(s, db.n, key, handle != 0)
 	db.v.countLookup(s, db.n, key, handle != 0, true)
 	if s.ks.taps.want(hash) {

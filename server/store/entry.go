@@ -49,8 +49,17 @@ func (e entry) kind() Kind {
 	return k
 }
 
-// isValue reports whether the entry is a cached value, that is, anything but a collection without a TTL.
-func (e entry) isValue() bool { return e[0]&hasTTL != 0 || !Kind(e[0]&7).IsCollection() }
+// isValue reports whether the default policy may evict the entry: it has a TTL, or is neither a collection nor an integer.
+func (e entry) isValue() bool {
+	return e[0]&hasTTL != 0 || !Kind(e[0]&7).IsCollection() && e[0]&formBits != intString
+}
+
+// isRecord reports whether a library may invalidate other keys through the entry: it is a set, or is a sorted set or
+// an integer without a TTL. See cutoff.go.
+func (e entry) isRecord() bool {
+	kind := Kind(e[0] & 7)
+	return kind == Set || e[0]&hasTTL == 0 && (kind == ZSet || e[0]&formBits == intString)
+}
 
 func (e entry) encoding() Encoding { return encodingOf[e.kind()][e[0]>>3&3] }
 func (e entry) setEncoding(enc Encoding) {
@@ -160,14 +169,15 @@ func (e entry) index() uint16 {
 
 // shape is what an entry is made from.
 type shape struct {
-	kind   Kind
-	enc    Encoding
-	index  uint16
-	keyLen int
-	valLen int
-	expire int64
-	run    heap.Run // of a Buffer that is the value; 0: the value is yet to be written
-	filled bool     // the caller overwrites the whole value, so it need not be zero
+	kind    Kind
+	enc     Encoding
+	index   uint16
+	keyLen  int
+	valLen  int
+	expire  int64
+	run     heap.Run // of a Buffer that is the value; 0: the value is yet to be written
+	created stamp    // of a new value
+	filled  bool     // the caller overwrites the whole value, so it need not be zero
 }
 
 func uvarintLen(n int) int {

@@ -132,6 +132,7 @@ func (s *stripe) retire(ix *index) {
 	s.ks.calm.Store(0) // what Maintain has seen of this stripe holds no more
 	s.dbs[ix.db] = nil
 	ix.db = -1
+	s.undoable = min(s.undoable, s.bounds(ix).value)
 	s.dataset -= ix.dataset
 	s.saved -= ix.saved
 	s.dying = append(s.dying, ix)

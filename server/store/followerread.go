@@ -30,7 +30,23 @@ func (db *DB) find(s *stripe, hash uint64, key []byte) (uint32, entry) {
 	if f := &db.v.follower; f.horizon != 0 && handle != 0 && s.changesBy(handle, e, f.horizon) {
 		f.deadline = true
 	}
+	if s.recording && handle != 0 && e.isRecord() {
+		db.noteRecord(s, handle)
+	}
 	return handle, e
+}
+
+// noteRecord keeps a read from using a record whose eviction may be decided already, because the value that the client
+// creates next would depend on it. A leader repeats the read after the eviction, and a follower forwards it.
+func (db *DB) noteRecord(s *stripe, handle uint32) {
+	f, w := &db.v.follower, &db.v.expiry
+
+	if f.active && f.horizon != 0 && s.mayBeFree(db.n, handle) {
+		f.deadline = true
+	}
+	if w.committed != 0 && w.only == nil && s.victims[handle] {
+		w.saw = true
+	}
 }
 
 // changesBy reports whether time alone can change what a read of an entry returns, up to the given time.

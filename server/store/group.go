@@ -233,13 +233,13 @@ func (s *stripe) victimOf(g *prefixGroup) (handle uint32, cold uint64) {
 		return s.victim()
 	}
 	if h := s.prefixes.ofGroup(g); h != nil && h.policy != nil {
-		handle, cold = s.ks.rank(h.policy)
+		handle, cold = s.rank(h.policy)
 	}
 	g.parts[s.number].cold.Store(cold)
 	return handle, cold
 }
 
-// retryVictim has the policy of a written entry be asked again, if it had no victim or only a collection that goes last.
+// retryVictim has the policy of a written entry be asked again, if it had no victim.
 func (s *stripe) retryVictim(e entry) {
 	cold := &s.cold
 	if s.prefixPolicies {
@@ -247,7 +247,7 @@ func (s *stripe) retryVictim(e entry) {
 			cold = &h.group.parts[s.number].cold
 		}
 	}
-	if c := cold.Load(); c == 0 || s.tiers && isLastTier(c) && e.isValue() {
+	if cold.Load() == 0 {
 		cold.Store(coldnessUnknown)
 	}
 }

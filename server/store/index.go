@@ -39,6 +39,7 @@ type index struct {
 	garbage int64 // bytes of a flushed index that count as free
 
 	classBytes // parts of dataset
+	indexStamps
 }
 
 const (
@@ -53,7 +54,8 @@ const (
 func newIndex(h *heap.Heap, id uint16, db int) *index {
 	sg := segment{width: minRecordWidth}
 	sg.handle = h.Alloc(sg.payload(4))
-	return &index{heap: h, id: id, db: db, home: db, dir: make([]uint32, 1), segs: []segment{sg}}
+	return &index{heap: h, id: id, db: db, home: db, dir: make([]uint32, 1), segs: []segment{sg},
+		indexStamps: indexStamps{oldest: noOldest, seen: noOldest}}
 }
 
 // bytes is what the directory takes; segments are counted by the heap.

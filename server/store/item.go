@@ -137,7 +137,7 @@ func (it *Item) Charge(delta int64) {
 
 func (it *Item) count(delta int64) {
 	if it.ix != nil {
-		it.s.addCharge(it.ix, it.entry(), delta)
+		it.s.addCharge(it.ix, it.handle, it.entry(), delta)
 	}
 	it.s.updateSums()
 }

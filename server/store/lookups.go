@@ -8,6 +8,7 @@ package store
 type lookupState struct {
 	muted     bool
 	tentative bool
+	unlogged  bool          // see BeginRead
 	counted   []lookupCount // since BeginLookups
 }
 
@@ -28,6 +29,14 @@ func (db *DB) MuteLookups(muted bool) (was bool) {
 // BeginLookups starts an attempt whose hits and misses EndLookups can retract.
 func (db *DB) BeginLookups() { db.v.lookups.tentative = true }
 
+// BeginRead is BeginLookups for a read that only this replica runs.
+func (db *DB) BeginRead() { db.v.lookups.tentative, db.v.lookups.unlogged = true, true }
+
+// readsAlone reports whether no other replica must get the same result for the current call.
+func (v *view) readsAlone() bool {
+	return v.lookups.unlogged || !v.ks.layout.Partitioned() && v.now != 0
+}
+
 // EndLookups ends the attempt. Unless keep is set, it subtracts the attempt's hits and misses
 // from the statistics.
 func (db *DB) EndLookups(keep bool) {
@@ -38,7 +47,7 @@ func (db *DB) EndLookups(keep bool) {
 	if len(db.v.sampled.list) > 0 {
 		db.v.releaseAccesses(keep)
 	}
-	l.tentative, l.counted = false, l.counted[:0]
+	l.tentative, l.unlogged, l.counted = false, false, l.counted[:0]
 }
 
 func (v *view) retractLookups() {

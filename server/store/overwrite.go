@@ -7,7 +7,8 @@ package store
 func (s *stripe) canOverwrite(e entry, sh *shape, at instant) bool {
 	return len(s.snapshots) == 0 && sh.kind == String && sh.run == 0 &&
 		e.kind() == String && e[0]&isLarge == 0 && !e.leased() && !e.compressedOrHot() &&
-		(e[0]&hasTTL != 0) == (sh.expire != 0) && !e.expired(at.cutoff)
+		(e[0]&hasTTL != 0) == (sh.expire != 0) && !e.expired(at.cutoff) &&
+		(sh.expire != 0 || (e[0]&formBits == intString) == (sh.enc == Int)) // policies treat a counter differently
 }
 
 // overwrite is write for an entry that keeps its key and timer links. The new entry takes n bytes.
@@ -20,7 +21,7 @@ func (s *stripe) overwrite(ix *index, handle uint32, e entry, hash uint64, sh *s
 	e[4] |= read
 	s.advanceClock(at.now)
 	if growth != 0 {
-		s.addCharge(ix, e, int64(growth))
+		s.addCharge(ix, handle, e, int64(growth))
 	}
 	if sh.expire != oldExpiry {
 		s.reschedule(ix, handle, oldExpiry, sh.expire, at.now)
@@ -33,7 +34,7 @@ func (s *stripe) overwrite(ix *index, handle uint32, e entry, hash uint64, sh *s
 // needs as many bytes as before is changed in place, without a second lookup.
 func (db *DB) ReplaceInt(key []byte, v Value, n int64) {
 	s, e, at := v.s, v.e(), &db.v.instant
-	sh := shape{kind: String, expire: v.ExpireAt()}
+	sh := shape{kind: String, enc: Int, expire: v.ExpireAt()}
 	if !v.isInt() || len(s.value(e)) != intLen(n) || !s.canOverwrite(e, &sh, *at) {
 		db.SetInt(key, n, sh.expire)
 		return
@@ -51,7 +52,8 @@ func (db *DB) ReplaceInt(key []byte, v Value, n int64) {
 }
 
 // addCharge accounts for a change in the size of an entry.
-func (s *stripe) addCharge(ix *index, e entry, delta int64) {
+func (s *stripe) addCharge(ix *index, handle uint32, e entry, delta int64) {
+	s.countStamp(ix, s.stamps.of(handle), delta)
 	ix.dataset += delta
 	ix.classBytes.add(e, delta)
 	if s.prefixes != nil && !ix.marks {

@@ -14,7 +14,7 @@ type scheme struct {
 	kind     string // as package eviction says it; "": none
 	volatile bool   // it knows only entries with a TTL
 	values   bool   // it knows only cached values; see entry.isValue
-	tiered   bool   // it evicts cached values before all other entries
+	records  bool   // it evicts a record only after the values that it could describe; see cutoff.go
 	ticking  bool   // it wants the ticks of the node
 	seed     uint64
 }
@@ -37,7 +37,7 @@ func newScheme(name string, seed uint64) (*scheme, error) {
 	}
 	return &scheme{
 		name: name, kind: kind, ticking: p.NeedsTick(), seed: seed,
-		volatile: scope == "volatile", values: name == retention.ValuesOnly, tiered: name == retention.ValuesFirst,
+		volatile: scope == "volatile", values: name == retention.ValuesOnly, records: name == retention.ValuesFirst,
 	}, nil
 }
 
@@ -45,12 +45,12 @@ func newScheme(name string, seed uint64) (*scheme, error) {
 func newRuleScheme(name string, seed uint64) (*scheme, error) {
 	sc, err := newScheme(name, seed)
 	if name == retention.Adaptive {
-		sc.tiered = true
+		sc.records = true
 	}
 	return sc, err
 }
 
-func (sc *scheme) equal(o *scheme) bool { return sc.name == o.name && sc.tiered == o.tiered }
+func (sc *scheme) equal(o *scheme) bool { return sc.name == o.name && sc.records == o.records }
 
 // pool is the same for all schemes whose coldness can be compared.
 func (sc *scheme) pool() string { return retention.Ranking(sc.name) }
@@ -63,9 +63,6 @@ func (sc *scheme) policy(instances int) eviction.Policy {
 	p, err := eviction.New(sc.kind, eviction.Options{Seed: sc.seed, Instances: instances})
 	if err != nil {
 		panic(err) // newScheme has made one
-	}
-	if sc.tiered {
-		return &tieredPolicy{Adaptive: p.(*eviction.Adaptive), instances: instances}
 	}
 	return p
 }
@@ -90,7 +87,7 @@ func (sc *scheme) covers(e entry) bool {
 
 // policyOf is the policy that knows an entry, nil if none does.
 func (s *stripe) policyOf(handle uint32, e entry) eviction.Policy {
-	if s.isMark(e) || s.victims != nil && s.victims[handle] {
+	if s.isMark(e) || s.victims != nil && s.victims[handle] || s.isParked(handle, e) {
 		return nil
 	}
 	if s.prefixes != nil {
@@ -109,18 +106,22 @@ func (s *stripe) policyOf(handle uint32, e entry) eviction.Policy {
 
 // track tells of a written entry; was is who knew it before.
 func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
+	s.trackCreated(handle, hash, was, ancient)
+}
+
+// trackCreated is track for an entry that may be new. created is its stamp in that case.
+func (s *stripe) trackCreated(handle uint32, hash uint64, was eviction.Policy, created stamp) {
 	s.forgetVictim(handle)
+	e := entry(s.heap.Bytes(handle))
+	s.restamp(handle, e, created)
+
 	if s.policy == nil && !s.prefixPolicies {
 		return
 	}
-	e := entry(s.heap.Bytes(handle))
 	is := s.listener(handle, e)
 	if is == was {
 		if is != nil {
 			is.Update(handle, s.facts(is, e, hash))
-			if s.tiers {
-				s.retryVictim(e) // it may have become a cached value
-			}
 		}
 		return
 	}
@@ -140,7 +141,7 @@ func (s *stripe) track(handle uint32, hash uint64, was eviction.Policy) {
 func (s *stripe) update(handle uint32, e entry, hash uint64) {
 	p := s.policyOf(handle, e)
 	switch {
-	case s.victims != nil || s.change != nil: // another policy may get it
+	case s.victims != nil || s.change != nil || s.recording && e.isRecord(): // another policy may get it, or it needs a new stamp
 		s.track(handle, hash, p)
 	case p != nil:
 		p.Update(handle, s.facts(p, e, hash))
@@ -165,12 +166,41 @@ func (s *stripe) touch(handle uint32, e entry, hash uint64, now int64) {
 // hit is touch without a sample for other replicas. It reports whether the entry has a policy.
 func (s *stripe) hit(handle uint32, e entry, hash uint64, now int64) bool {
 	e.setClock(now)
+	if s.recording && e.isRecord() {
+		return s.hitRecord(handle, e, hash, now)
+	}
+
 	p := s.policyOf(handle, e)
 	if p != nil {
 		s.advanceClock(now)
 		p.Hit(handle, hash, s.tick(p))
 	}
 	return p != nil
+}
+
+// hitRecord is hit for a record. It dates the use, and returns a parked record to its policy.
+func (s *stripe) hitRecord(handle uint32, e entry, hash uint64, now int64) bool {
+	if s.victims[handle] {
+		return false // its eviction is on its way, and DB.find orders the read after it
+	}
+	s.advanceClock(now)
+	if e.chunked() {
+		e[4] |= everRead // also for a read on another replica
+	}
+
+	p, parked := s.policyOf(handle, e), s.isParked(handle, e)
+	if parked {
+		s.track(handle, hash, nil)
+	}
+	if p == nil {
+		return parked
+	}
+
+	if st := s.stamps.of(handle); st != 0 {
+		s.useRecord(handle, e, st)
+	}
+	p.Hit(handle, hash, s.tick(p))
+	return true
 }
 
 // tick dates an access for a policy, so that stripes can compare their victims. The policies that are exact
@@ -191,7 +221,7 @@ func (s *stripe) tick(p eviction.Policy) uint64 {
 }
 
 // advanceClock moves the stripe's clock forward to a time in milliseconds.
-func (s *stripe) advanceClock(now int64) { s.clock = max(s.clock, uint64(now)*ticksPerMs) }
+func (s *stripe) advanceClock(now int64) { s.now, s.clock = now, max(s.clock, uint64(now)*ticksPerMs) }
 
 // exactTicksPerMs is the resolution of the exact policies, which therefore compare ages of up to 49 days.
 const exactTicksPerMs = 64

@@ -185,7 +185,7 @@ func prefetchKeys(all []lookup) {
 			w.handle = w.sg.handleAt(w.block, at)
 			w.s.heap.PrefetchSlot(w.handle)
 			w.s.positions[w.frag%positionHints] = uint16(at)
-			if p := adaptiveOf(w.policy); p != nil {
+			if p, ok := w.policy.(*eviction.Adaptive); ok {
 				p.Prefetch(w.handle)
 			}
 		} else {

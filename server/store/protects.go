@@ -14,7 +14,7 @@ func (ks *Keyspace) Protects(db int, key []byte) bool {
 }
 
 const errOnlyCollections = protocol.ErrOOM + " With maxmemory-policy " + retention.ValuesOnly +
-	", lists, hashes, sets, sorted sets and streams are evicted only if they have a TTL."
+	", integers, lists, hashes, sets, sorted sets and streams are evicted only if they have a TTL."
 
 // FullError returns the error for a write that finds no memory. Under the policies of Redis, it has Redis's text.
 func (ks *Keyspace) FullError() protocol.Error {

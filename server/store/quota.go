@@ -181,8 +181,17 @@ func (ks *Keyspace) evictOf(g *prefixGroup, now int64, needed func() bool) bool 
 	if ks.freeGarbage(nil, true) || ks.expireSome(now) {
 		return true
 	}
-	ks.askPolicyAgain(g.pool)
-	return ks.evictFrom(g.pool, needed, Departure{CauseQuota, now})
+
+	evict := func() bool {
+		ks.askPolicyAgain(g.pool)
+		return ks.evictFrom(g.pool, needed, Departure{CauseQuota, now})
+	}
+	if !ks.schemeOf(g).records {
+		return evict()
+	}
+
+	ks.RankAt(now)
+	return ks.evictWithCutoffs(g, now, needed, evict)
 }
 
 // EvictCrowded removes one entry of a prefix that is over its quota. false: there is

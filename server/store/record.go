@@ -12,7 +12,8 @@ type Record struct {
 	DB       int
 	Key      []byte
 	Kind     Kind
-	ExpireAt int64 // ms, 0 never
+	ExpireAt int64  // ms, 0 never
+	Created  uint32 // for DB.SetCreated; 0 unless the key is a value under a policy with records
 
 	enc     uint8
 	payload []byte
@@ -108,7 +109,7 @@ func (r *Record) View(step func()) (ran bool) {
 // their own if that is nil.
 func (p *snapshotView) record(copies []byte, handle uint32, e entry, db int) (Record, []byte) {
 	s := p.s
-	r := Record{DB: db, Kind: e.kind(), ExpireAt: e.expireAt(), enc: e[0] >> 3 & 3}
+	r := Record{DB: db, Kind: e.kind(), ExpireAt: e.expireAt(), Created: p.creation(handle), enc: e[0] >> 3 & 3}
 	key, val := s.key(e), s.value(e)
 	r.leased = e.leased()
 	r.dead = r.leased && !p.ledger.current(val)

@@ -8,7 +8,7 @@ import (
 // Cause is why a key is missing.
 type Cause uint8
 
-// The causes. The log of a partition contains the numbers of CauseMaxMemory and CauseQuota.
+// The causes. The log of a partition contains the numbers of CauseMaxMemory, CauseQuota and CauseCutoff.
 const (
 	CauseUnknown   Cause = iota
 	CauseExpired         // its TTL ended, or that of its last field
@@ -25,9 +25,13 @@ const (
 	// These describe a whole database, and not one key.
 	CauseDatabaseFlushed
 	CauseDatabaseSwapped
+
+	CauseCutoff // evicted because a tag set or counter that could describe it had to go
 )
 
-func (c Cause) isEviction() bool { return c == CauseMaxMemory || c == CauseQuota || c == CauseEvicted }
+func (c Cause) isEviction() bool {
+	return c == CauseMaxMemory || c == CauseQuota || c == CauseEvicted || c == CauseCutoff
+}
 
 // Departure is the cause and time of a removal.
 type Departure struct {

@@ -132,7 +132,7 @@ func (s *stripe) advanceOld(c *policyChange, n int) (left int) {
 
 // requeued returns the number of entries that p has moved to find victims, or 0 if p does not count them.
 func requeued(p eviction.Policy) uint64 {
-	if a := adaptiveOf(p); a != nil {
+	if a, ok := p.(*eviction.Adaptive); ok {
 		return a.Requeued()
 	}
 	return 0
@@ -163,7 +163,11 @@ func (s *stripe) advanceUnknown(c *policyChange, n int) {
 // admit makes an entry known to the new policy, if that is for such entries.
 func (s *stripe) admit(c *policyChange, handle uint32) {
 	e := entry(s.heap.Bytes(handle))
-	if s.scheme.covers(e) && !s.isMark(e) && !s.victims[handle] && (s.prefixes == nil || s.prefixOf(e) == nil) {
+	governed := s.prefixes == nil || s.prefixOf(e) == nil
+	if governed {
+		s.restamp(handle, e, ancient)
+	}
+	if governed && s.scheme.covers(e) && !s.isMark(e) && !s.victims[handle] {
 		s.policy.Add(handle, s.facts(s.policy, e, s.sum(s.key(e))))
 	}
 	c.mark(handle, true)

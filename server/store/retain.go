@@ -11,18 +11,20 @@ import "bytes"
 
 // retainedEntry is a block that belongs to a savepoint and to no index.
 type retainedEntry struct {
-	handle uint32
-	db     int32
+	handle  uint32
+	db      int32
+	created uint32 // see Record
 }
 
 // retainer is the savepoint that takes over a block. The zero value means that no savepoint does.
 type retainer struct {
-	view *snapshotView
-	db   int32 // of the entry at the mark
+	view    *snapshotView
+	db      int32  // of the entry at the mark
+	created uint32 // likewise
 }
 
 func (r retainer) retain(handle uint32) {
-	r.view.retained = append(r.view.retained, retainedEntry{handle, r.db})
+	r.view.retained = append(r.view.retained, retainedEntry{handle, r.db, r.created})
 }
 
 // preserveRemoved is preserve for an entry that is about to be deleted or replaced. If it returns a
@@ -33,7 +35,7 @@ func (s *stripe) preserveRemoved(handle uint32) (r retainer) {
 		if r.view != nil || !p.sn.savepoint || e[0]&isLarge != 0 || e.chunked() && len(s.snapshots) > 1 || p.marks.Has(handle) {
 			p.preserve(handle)
 		} else if db, existed := p.dbOf(e); p.wants(handle) && existed {
-			r = retainer{p, int32(db)}
+			r = retainer{p, int32(db), p.creation(handle)}
 		}
 	}
 	return r
@@ -55,6 +57,7 @@ func (p *snapshotView) takeRetained(copies []byte) (Record, []byte) {
 	x := p.retained[0]
 	e := entry(p.heap.Bytes(x.handle))
 	r, copies := p.record(copies, x.handle, e, int(x.db))
+	r.Created = x.created
 	if c := r.chunks; c != nil {
 		delete(p.trees, x.handle)
 		c.owner, c.removed = 0, []*removedChunks{{payload: bytes.Clone(r.payload), trees: 1}}

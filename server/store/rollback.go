@@ -104,6 +104,7 @@ func (p *snapshotView) restoreAll(db *DB) {
 func (db *DB) restore(r *Record) {
 	db.Select(r.DB)
 	db.Begin(0, false)
+	db.SetCreated(r.Created)
 	payload := r.payload
 	if r.dictionary != nil {
 		payload = decompress(nil, payload, r.leased, r.dictionary)

@@ -26,7 +26,11 @@ func (ks *Keyspace) Savepoint(p int) *Snapshot {
 	sn := &Snapshot{WithMarks: true, savepoint: true, limit: math.MaxInt64}
 	ks.markAs(sn, db.v.lo, db.v.hi)
 	for i := range sn.views {
-		sn.views[i].flushTimes = sn.views[i].s.flushTimes
+		s := sn.views[i].s
+		sn.views[i].flushTimes = s.flushTimes
+		if s.savepoints.Add(1) == 1 {
+			s.undoable = never
+		}
 	}
 	for i := db.v.lo; i < db.v.hi; i++ {
 		if l := ks.stripes[i].removals; l != nil {

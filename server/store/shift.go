@@ -18,7 +18,9 @@ func (db *DB) ShiftDeadlines(by int64) {
 	db.v.ks.notedTime.Store(0)
 	for i := db.v.lo; i < db.v.hi; i++ {
 		db.shiftStripe(&db.v.ks.stripes[i], by)
+		db.v.ks.stripes[i].shiftStamps(by)
 	}
+	db.v.ks.shiftCutoffs(max(db.Partition(), 0), by)
 }
 
 // shifted moves a time. The time 0 means "never", so it neither moves nor results.

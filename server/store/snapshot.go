@@ -221,6 +221,9 @@ func (sn *Snapshot) Close() {
 	for _, m := range sn.ledgers {
 		m.end()
 	}
+	for i := 0; sn.savepoint && i < len(sn.views); i++ {
+		sn.views[i].s.savepoints.Add(-1)
+	}
 	if sn.set != nil {
 		sn.ks.stripes[sn.lo].openSets.Add(-1)
 		return

@@ -195,7 +195,7 @@ func (r *Record) spillTo(w *spool.Writer) {
 		})
 	}
 
-	b := pack.AppendUvarints(make([]byte, 0, 128), uint64(r.DB), uint64(r.Kind), uint64(r.ExpireAt), uint64(r.enc), uint64(len(handles)))
+	b := pack.AppendUvarints(make([]byte, 0, 128), uint64(r.DB), uint64(r.Kind), uint64(r.ExpireAt), uint64(r.Created), uint64(r.enc), uint64(len(handles)))
 	b = pack.AppendFlag(pack.AppendFlag(pack.AppendFlag(b, r.leased), r.dead), r.chunks != nil)
 	b = binary.AppendUvarint(pack.AppendBytes(b, r.Key), uint64(len(payload)))
 	w.Append(b)
@@ -222,7 +222,7 @@ func (sn *Snapshot) readSpilled() bool {
 	f.blocks = f.blocks[1:]
 
 	for in := (pack.Reader{Rest: data}); in.More(); {
-		r := Record{DB: int(in.Uvarint()), Kind: Kind(in.Uvarint()), ExpireAt: int64(in.Uvarint()), enc: uint8(in.Uvarint())}
+		r := Record{DB: int(in.Uvarint()), Kind: Kind(in.Uvarint()), ExpireAt: int64(in.Uvarint()), Created: uint32(in.Uvarint()), enc: uint8(in.Uvarint())}
 		chunks := in.Uvarint()
 		r.leased, r.dead = in.Byte() != 0, in.Byte() != 0
 		chunked := in.Byte() != 0

@@ -12,6 +12,7 @@ type snapshotView struct {
 	sn     *Snapshot
 	s      *stripe
 	heap   *heap.Heap
+	stamps *stamps // of heap
 	ledger *ledgerMark
 	marks  heap.Marks
 	dbs    []snapshotIndex
@@ -53,7 +54,7 @@ type detachedHeap struct {
 // begin is the mark. All stripes are locked, so it must be quick.
 func (p *snapshotView) begin(sn *Snapshot, s *stripe) {
 	p.sn, p.s, p.heap, p.dbs = sn, s, s.heap, p.first[:0]
-	p.dictionaries = s.dictionaries
+	p.dictionaries, p.stamps = s.dictionaries, s.stamps
 	p.marks.Begin(s.heap.Handles())
 	for _, ix := range s.ids {
 		if ix != nil && ix.db >= 0 && ix.keys > 0 {

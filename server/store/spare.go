@@ -32,10 +32,7 @@ var spareTTLs = [eviction.SpareClasses/spareKinds - 1]int64{30_000, 120_000, 900
 
 // setSparer sets the sparer of an adaptive policy. The other policies stay exact.
 func setSparer(p eviction.Policy, sp eviction.Sparer) {
-	if t, ok := p.(*tieredPolicy); ok && sp != nil {
-		t.owner = sp.(*sparer)
-	}
-	if a := adaptiveOf(p); a != nil {
+	if a, ok := p.(*eviction.Adaptive); ok {
 		a.SetSparer(sp)
 	}
 }
@@ -53,9 +50,6 @@ func (s *stripe) isSpared(handle uint32, e entry) bool {
 	p, slot := s.policyOf(handle, e), handle
 	if pp, ok := p.(*prefixPolicy); ok {
 		p, slot = pp.policy, pp.slotOf(handle)
-	}
-	if t, ok := p.(*tieredPolicy); ok {
-		p = t.tierOf(slot)
 	}
 	a, ok := p.(*eviction.Adaptive)
 	return ok && a.IsSpared(slot)

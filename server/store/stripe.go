@@ -36,6 +36,7 @@ type stripe struct {
 
 	number int // of the stripe
 	prefixState
+	stripeStamps
 	hashReminders
 	accesses accessSamples // for other replicas, in a cluster
 
@@ -94,7 +95,6 @@ type prefixState struct {
 	slots          slots       // of entries in policies of prefixes
 	prefixPolicies bool        // a prefix has a policy of its own
 	ticking        bool        // a policy wants the ticks of the node
-	tiers          bool        // a policy is a tieredPolicy
 	leveled        bool        // a prefix has a level of consistency
 	removedHidden  []hiddenKey // hidden keys that the write at hand takes away
 }
@@ -137,6 +137,7 @@ func (s *stripe) renew() {
 	s.reminders, s.victims = nil, nil
 	s.large, s.dataset, s.flushedSize = 0, 0, 0
 	s.resetCompression()
+	s.resetStamps()
 	s.due.Store(never)
 	s.setPolicy(s.ks.scheme.Load())
 	s.clearPrefixes()
@@ -265,6 +266,7 @@ func (s *stripe) enter(ix *index, handle uint32, now int64) {
 	c := s.charge(e)
 	ix.dataset += c
 	ix.classBytes.add(e, c)
+	s.countStamp(ix, s.stamps.of(handle), c)
 	ix.keys++
 	if e.compressedOrHot() {
 		s.countState(ix, e, 1)
@@ -289,6 +291,7 @@ func (s *stripe) leave(ix *index, handle uint32) {
 	c := s.charge(e)
 	ix.dataset -= c
 	ix.classBytes.add(e, -c)
+	s.countStamp(ix, s.stamps.of(handle), -c)
 	ix.keys--
 	if e.compressedOrHot() {
 		s.countState(ix, e, -1)
@@ -340,6 +343,9 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 		was = s.policyOf(handle, e)
 		s.reportAbsent(ix, handle, e, at)
 		s.leave(ix, handle)
+		if e.expired(at.cutoff) {
+			s.dropStamp(handle)
+		}
 		s.removeReminder(handle)
 		s.leaveChunksToSnapshots(handle, e)
 		if savepoint.view != nil {
@@ -360,7 +366,7 @@ func (s *stripe) write(ix *index, hash uint64, key []byte, sh *shape, at instant
 		ix.insert(s.ks.frag(hash), handle)
 		s.noteCreated(ix, hash, handle)
 	}
-	s.track(handle, hash, was)
+	s.trackCreated(handle, hash, was, sh.created)
 	s.updateSums()
 	return handle
 }
@@ -414,6 +420,7 @@ func (s *stripe) drop(ix *index, handle uint32, hash uint64, evicted bool) {
 		s.change.mark(handle, false)
 	}
 	s.leave(ix, handle)
+	s.dropStamp(handle)
 	s.removeReminder(handle)
 	s.leaveChunksToSnapshots(handle, e)
 	if savepoint.view != nil {

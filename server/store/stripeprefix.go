@@ -239,6 +239,7 @@ func (s *stripe) reassign(old stripePrefixes) {
 // introduce makes an entry known to its policy, if it has one.
 func (s *stripe) introduce(handle uint32) {
 	e := entry(s.heap.Bytes(handle))
+	s.restamp(handle, e, ancient)
 	if p := s.policyOf(handle, e); p != nil {
 		p.Add(handle, s.facts(p, e, s.sum(s.key(e))))
 	}
@@ -258,12 +259,12 @@ func (s *stripe) eachEntry(visit func(handle uint32)) {
 
 // noteTicking notes what the stripe's ticks depend on.
 func (s *stripe) noteTicking() {
-	s.prefixPolicies, s.ticking, s.tiers = false, s.scheme.ticking, s.scheme.tiered
+	s.prefixPolicies, s.ticking, s.recording = false, s.scheme.ticking, s.scheme.records
 	for i := range s.prefixes {
 		if sh := s.prefixes[i].policy; sh != nil {
 			s.prefixPolicies = true
 			s.ticking = s.ticking || sh.NeedsTick()
-			s.tiers = s.tiers || s.prefixes[i].scheme.tiered
+			s.recording = s.recording || s.prefixes[i].scheme.records
 		}
 	}
 }
@@ -315,5 +316,5 @@ func (s *stripe) policyBytes() (n int64) {
 			n += int64(sh.Bytes())
 		}
 	}
-	return n + s.slots.bytes()
+	return n + s.slots.bytes() + s.stamps.bytes()
 }

@@ -8,11 +8,7 @@ type Group struct {
 	Percent int64  // quota in percent of maxmemory; 0: none
 	Evicts  bool   // its policy is not noeviction
 	Pool    string // its policy, or "" if that is the node's; coldness is comparable within a Pool
-	Tiered  bool   // its collections without a TTL go last
 }
-
-// GoesLast reports whether a coldness of the group belongs to a collection that must outlast all cached values.
-func (g Group) GoesLast(coldness uint64) bool { return g.Tiered && isLastTier(coldness) }
 
 // Groups returns the group of all other keys, followed by the prefixes in order of their names.
 func (ks *Keyspace) Groups() []Group {
@@ -31,10 +27,10 @@ func (ks *Keyspace) Group(prefix string) Group { return ks.describe(ks.groups.no
 func (ks *Keyspace) describe(g *prefixGroup) Group {
 	node := ks.scheme.Load()
 	if g == nil {
-		return Group{Evicts: node.kind != "", Tiered: node.tiered}
+		return Group{Evicts: node.kind != ""}
 	}
 	r, sc := g.rule.Load(), ks.schemeOf(g)
-	group := Group{Prefix: g.name, Quota: r.quota, Percent: r.percent, Evicts: sc.kind != "", Tiered: sc.tiered}
+	group := Group{Prefix: g.name, Quota: r.quota, Percent: r.percent, Evicts: sc.kind != ""}
 	if sc.pool() != node.pool() {
 		group.Pool = sc.pool()
 	}
@@ -147,6 +143,10 @@ func (ks *Keyspace) Coldness(p int, prefix string) (coldest uint64) {
 			s.mu.Unlock()
 		}
 		coldest = max(coldest, ks.coldOf(g, s.number).Load())
+	}
+
+	if coldest == 0 && ks.schemeOf(g).records && ks.hasParked(p) {
+		return OnlyParked
 	}
 	return coldest
 }

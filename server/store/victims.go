@@ -30,7 +30,9 @@ func (db *DB) ChooseVictims(p int, prefix string, bytes int64, max int, take Vic
 			return
 		}
 		key = append(key[:0], s.key(e)...)
-		s.policyOf(handle, e).Evict(handle, s.sum(key))
+		if p := s.policyOf(handle, e); p != nil { // a sweep has removed it already
+			p.Evict(handle, s.sum(key))
+		}
 		s.addVictim(handle)
 	}, func() bool { return n < 0 || take(n, key) })
 }
@@ -54,6 +56,10 @@ func (db *DB) eachVictim(p int, prefix string, bytes int64, max int, remove func
 		return 0 // it was forgotten meanwhile
 	}
 	v.wrote = true
+	if v.sweep != NoSweep {
+		return v.eachDue(x.part, bytes, max, remove, counts)
+	}
+
 	for i := range x.part {
 		v.step(x.part[i].number, func(s *stripe) {
 			s.endCopies()
@@ -165,23 +171,28 @@ func (s *stripe) evictVictim(handle uint32, why Departure) {
 	prefetch.Line(s.removals)
 	e := entry(s.heap.Bytes(handle))
 	ix := s.ids[e.index()]
+	s.noteEvicted(ix, handle)
 	s.removed(ix, e, Evicted)
 	hash := s.sum(s.key(e))
 	s.recordRemoval(ix, e, hash, why)
 	s.drop(ix, handle, hash, true)
 }
 
-// SetEvictionCause names the limit for which EvictIn and Evicted remove keys: CauseMaxMemory, CauseQuota or CauseUnknown.
+// SetEvictionCause names the reason for which EvictIn and Evicted remove keys: CauseMaxMemory, CauseQuota, CauseCutoff
+// or CauseUnknown.
 func (db *DB) SetEvictionCause(c Cause) { db.v.evictsFor = c }
 
-func (v *view) eviction(s *stripe, e entry) Departure {
+func (v *view) eviction(s *stripe, e entry) Departure { return s.departure(e, v.evictsFor, v.access) }
+
+// departure describes the eviction of an entry, and infers the limit if cause does not name it.
+func (s *stripe) departure(e entry, cause Cause, at int64) Departure {
 	switch {
-	case v.evictsFor == CauseMaxMemory || v.evictsFor == CauseQuota:
-		return Departure{v.evictsFor, v.access}
+	case cause == CauseMaxMemory || cause == CauseQuota || cause == CauseCutoff && !e.isRecord():
+		return Departure{cause, at}
 	case s.quotaRule(s.ids[e.index()].home, s.key(e)) == nil:
-		return Departure{CauseMaxMemory, v.access}
+		return Departure{CauseMaxMemory, at}
 	}
-	return Departure{CauseEvicted, v.access}
+	return Departure{CauseEvicted, at}
 }
 
 // Evicted deletes a key that the leader's policy has let go, also one that commands do not see, such as a stale value.
@@ -193,9 +204,14 @@ func (db *DB) Evicted(key []byte) {
 		return
 	}
 	e := entry(s.heap.Bytes(handle))
+	s.now = db.v.now
+	s.noteEvicted(s.ids[e.index()], handle)
 	s.removed(s.ids[e.index()], e, Evicted)
 	s.recordRemoval(s.ids[e.index()], e, hash, db.v.eviction(s, e))
 	if p := s.policyOf(handle, e); p != nil {
+		if s.recording && !e.isRecord() {
+			s.parkRecords(p)
+		}
 		p.Victim() // a follower's policy ages its entries as the leader's did
 	}
 	db.v.wrote = true

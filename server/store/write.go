@@ -7,6 +7,7 @@ func (db *DB) put(key []byte, sh *shape) (s *stripe, handle uint32) {
 	hash := db.v.hashOf(key)
 	s = db.v.stripe(hash)
 	db.beginPut(s, hash, key)
+	sh.created = db.v.creation()
 	handle = s.write(s.index(db.n), hash, key, sh, db.v.instant)
 	db.endPut(s)
 	return s, handle

@@ -92,6 +92,7 @@ type report struct {
 	shortage   int64   // see Local.Shortage
 	urgent     bool    // the announced write is protected, and waits for a snapshot
 	disk       Disk
+	records    []Records // release 0.9.0 omits this field
 }
 
 var errMalformed = errors.New("budget: malformed memory report")
@@ -116,7 +117,7 @@ func (r *report) encode() []byte {
 	if r.floor > 0 {
 		b = appendVarints(b, r.shortage)
 	}
-	return appendVarints(b, bit(r.urgent), r.disk.Limit, bit(r.disk.Full))
+	return appendRecords(appendVarints(b, bit(r.urgent), r.disk.Limit, bit(r.disk.Full)), r.records)
 }
 
 // decodeReport ignores trailing bytes, so that a later release can add fields.
@@ -153,6 +154,9 @@ func decodeReport(body []byte, partitions int) (report, error) {
 	r.urgent = d.More() && d.Varint() != 0
 	if d.More() {
 		r.disk = Disk{Limit: d.Varint(), Full: d.Varint() != 0}
+	}
+	if d.More() {
+		r.records = readRecords(&d, checked)
 	}
 	if d.Bad {
 		return report{}, errMalformed

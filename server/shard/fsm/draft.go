@@ -101,11 +101,12 @@ func (d *Draft) RunAgain(w *engine.Waiter) {
 }
 
 // Evict evicts the given bytes of a prefix, but no more than limit keys. It returns the bytes that it has freed.
-func (d *Draft) Evict(prefix string, bytes int64, limit int, cause store.Cause) int64 {
+func (d *Draft) Evict(prefix string, sweep store.Sweep, bytes int64, limit int, cause store.Cause) int64 {
 	m := d.enter()
 	defer d.leave()
 	m.db.Begin(m.call.Now, true)
 	m.db.SetEvictionCause(cause)
+	m.db.SetSweep(sweep)
 	return m.db.EvictIn(m.p, prefix, bytes, limit, func(n int, key []byte) {
 		d.Effects = AppendEvicted(d.Effects, m.db.Version(), n, key, cause)
 	})

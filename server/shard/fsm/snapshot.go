@@ -107,7 +107,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	if err != nil {
 		return int64(n), err
 	}
-	out := rdb.NewWriter(w, rdb.Options{FlushAt: 4 << 10}) // w is buffered, and yields to clients between writes
+	out := rdb.NewWriter(w, rdb.Options{FlushAt: 4 << 10, Created: true}) // w is buffered, and yields to clients between writes
 	out.KeyAges(s.ages)
 	s.EachLedger(out.Ledger)
 	_, err = writeSomeKeys(out, s.Snapshot, math.MaxInt64)
@@ -243,7 +243,10 @@ func (m *Machine) load(in io.Reader) error {
 		}
 		l.DB.Select(e.DB)
 		l.DB.Begin(0, false)
-		if err := l.Load(rd, e); err != nil && !errors.Is(err, rdb.ErrEmpty) {
+		l.DB.SetCreated(uint32(max(e.Idle, 0)))
+		err = l.Load(rd, e)
+		l.DB.SetCreated(0)
+		if err != nil && !errors.Is(err, rdb.ErrEmpty) {
 			return err
 		}
 		if n%1024 == 0 {

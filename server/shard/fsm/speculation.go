@@ -221,7 +221,7 @@ func (m *Machine) reload(sn *store.Snapshot) error {
 	m.keys.Clear(m.p) // the savepoint keeps the old heap
 	defer sn.Close()
 	var step bytes.Buffer
-	out := rdb.NewWriter(&step, rdb.Options{})
+	out := rdb.NewWriter(&step, rdb.Options{Created: true})
 	sn.EachLedger(out.Ledger)
 	for {
 		more, err := writeSomeKeys(out, sn, reloadStep)
@@ -233,7 +233,7 @@ func (m *Machine) reload(sn *store.Snapshot) error {
 		}
 		m.keys.Reservations().Overdraw(0) // each step leaves garbage faster than the periodic accounting notices it
 		step.Reset()
-		out = rdb.NewWriter(&step, rdb.Options{})
+		out = rdb.NewWriter(&step, rdb.Options{Created: true})
 	}
 }
 

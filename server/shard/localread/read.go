@@ -221,7 +221,7 @@ func (r *Reader) lookAsLeader(views []replicaView, keys [][]byte, c *engine.Call
 // tryLook runs a call, and takes back its reply and its statistics unless it is valid afterwards.
 func (r *Reader) tryLook(c *engine.Call, look lookFunc, valid func() bool) bool {
 	mark := c.Out.Mark()
-	c.DB.BeginLookups()
+	c.DB.BeginRead()
 	done := look(r.host.Engine, c) && valid()
 	if c.DB.EndLookups(done); !done {
 		c.Out.Truncate(mark)

@@ -38,9 +38,10 @@ type Account struct {
 	p    int
 	part Partition
 
-	usage  []budget.Usage // guarded by Controller.mu; the last measurement as the leader
-	stored atomic.Int64   // bytes in all groups at the last measurement
-	saved  atomic.Int64   // bytes that compression saved at the last measurement
+	usage   []budget.Usage // guarded by Controller.mu; the last measurement as the leader
+	records budget.Records // likewise
+	stored  atomic.Int64   // bytes in all groups at the last measurement
+	saved   atomic.Int64   // bytes that compression saved at the last measurement
 
 	creditMu sync.Mutex
 	credit   credit // guarded by creditMu
@@ -55,7 +56,7 @@ type Account struct {
 // Admission does not foresee deletions or the effects of scripts.
 func (a *Account) NoteSize() {
 	change := a.c.ks.PartitionSize(a.p) - a.stored.Load()
-	if max(change, -change, a.saved.Load()-a.c.ks.PartitionSaved(a.p)) >= a.c.tolerance.Load() {
+	if max(change, -change, a.saved.Load()-a.c.ks.PartitionSaved(a.p)) >= a.c.tolerance.Load() || a.c.ks.CutoffIsUrgent() {
 		a.c.wake()
 	}
 }

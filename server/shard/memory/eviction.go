@@ -1,6 +1,10 @@
 package memory
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/server/store"
+)
 
 const (
 	maxEvictions = 6 // of one partition, queued or in flight
@@ -15,6 +19,7 @@ type Eviction struct {
 	Bytes    int64
 	Prefix   string // of the group; "" for the node's policy
 	ForQuota bool   // otherwise it is for maxmemory
+	Sweep    store.Sweep
 
 	account *Account
 	policy  string // the node's policy when the eviction began
@@ -55,7 +60,9 @@ func (x *Eviction) Freed() int64 { return x.freed.Load() }
 func (x *Eviction) End(err error) {
 	a := x.account
 	a.progressAt.Store(nowMs())
-	if err != nil || x.Freed() == 0 {
+	if err == nil && x.Sweep != store.NoSweep {
+		a.c.sweptInVain.Store(x.Freed() == 0)
+	} else if err != nil || x.Freed() == 0 {
 		a.failedAt.Store(nowMs())
 	}
 	a.choosing.CompareAndSwap(x, nil)

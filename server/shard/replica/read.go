@@ -91,7 +91,7 @@ func (r *Replica) readAt(gate uint64, b *Request, needsLease bool) (handled bool
 	default:
 		rd.call.DB.BeginExpiryWatch(committed)
 	}
-	rd.call.DB.BeginLookups()
+	rd.call.DB.BeginRead()
 	if gate&1 != 0 && r.heldByTransaction() {
 		rd.call.DB.WatchDeadlines(rd.call.Now)
 	}
@@ -274,7 +274,7 @@ func (r *Replica) answerQuickly(b *Request) bool {
 	rd.prepare(r.Clock, b)
 	c := &rd.call
 	c.Cmd, c.Args, c.Rand = cmd, rd.args, command.NewRand(r.host.NewSeed())
-	c.DB.BeginLookups()
+	c.DB.BeginRead()
 	c.DB.BeginExpiryWatch(r.Clock.Committed())
 	c.MayBeRetry = b.Seq != 0
 	done := r.host.Engine.Quick(c)

@@ -184,6 +184,7 @@ func (r *Replica) setLeading(term uint64, leads bool) {
 	defer host.Signal(r.shared.ExpiryDue) // a former leader has events to publish, and may be about to exit
 	if leads {
 		r.Duty.begin(r.Clock.Committed())
+		r.host.Keyspace.AssumeRecordsUsed(r.p, r.host.Clock.Millis())
 		r.notifyLeadership(term, true)
 		r.becomeLeader(term)
 		r.Settle()
