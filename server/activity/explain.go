@@ -61,6 +61,7 @@ type Removal struct {
 	Time  int64  `json:"time"`
 
 	Mirrored bool `json:"mirrored,omitempty"` // another cluster deleted it
+	Cutoff   bool `json:"cutoff,omitempty"`   // it was evicted together with a tag set or counter that could describe it
 }
 
 // Fact is one line of an explanation.

@@ -72,6 +72,11 @@ type PrefixStats struct {
 	NeverRead int64  `json:"keys_never_read"`
 	Protected int64  `json:"protected_bytes,omitempty"` // as of the last scan
 
+	// RecordBytes and ValueBytes divide the evictable bytes of the last scan. Records are the tag sets and counters
+	// that are evicted together with the values that they could describe. Nodes of release 0.9.0 report neither.
+	RecordBytes int64 `json:"record_bytes,omitempty"`
+	ValueBytes  int64 `json:"value_bytes,omitempty"`
+
 	// Hits and Misses are totals if the prefix has a rule. Otherwise they are estimates that halve every minute.
 	Hits   float64 `json:"hits"`
 	Misses float64 `json:"misses"`
@@ -105,6 +110,7 @@ type KeyClass struct {
 	Bytes  int64 `json:"bytes"` // before compression
 
 	Collection bool `json:"collection,omitempty"` // a list, hash, set, sorted set or stream
+	Integer    bool `json:"integer,omitempty"`    // a string that holds an integer; never set by release 0.9.0, which evicts those
 }
 
 // LargeKey is one of the largest keys.

@@ -18,6 +18,8 @@ type KeyInfo struct {
 	Read   bool // on this replica
 
 	Protected bool // no policy may evict it
+	Integer   bool // it is a string that holds an integer
+	IsRecord  bool // its policy treats it as a tag set or counter; see entry.isRecord
 
 	// Rule is the prefix whose PrefixUse counts the key, if HasRule is set.
 	Rule    string
@@ -89,7 +91,10 @@ func (c *census) step(s *stripe) bool {
 		if rule := s.prefixes.prefixFor(c.db, c.key.Name); rule != nil {
 			c.key.Rule, c.key.HasRule = rule.Name, true
 		}
-		c.key.Protected = !s.schemeFor(c.db, c.key.Name).covers(e)
+
+		sc := s.schemeFor(c.db, c.key.Name)
+		c.key.Protected, c.key.IsRecord = !sc.covers(e), sc.records && e.isRecord()
+		c.key.Integer = e[0]&formBits == intString
 		c.visit(&c.key)
 	}
 	return true

@@ -35,7 +35,7 @@ func (s evictionState) evicts(key string, class activity.KeyClass) bool {
 	policy := cmp.Or(retention.RuleFor(rules, class.DB, key).Policy, s.policy)
 	switch retention.Scope(policy) {
 	case retention.ValuesOnly:
-		return class.HasTTL || !class.Collection
+		return class.HasTTL || !class.Collection && !class.Integer
 	case "volatile":
 		return class.HasTTL
 	}

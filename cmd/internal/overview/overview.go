@@ -22,6 +22,7 @@ type Source interface {
 	TakesClients() error
 	Users(may func(string) bool) (lines []string, allowed bool)
 	Keys(q activity.KeysQuery, may func(string) bool) *activity.Keys
+	KeyMetrics(may func(string) bool) *activity.Keys // does not wait for a scan; may be nil
 }
 
 // Overview is the reply of /api/v1/overview.
@@ -78,6 +79,7 @@ func Build(src Source, user string, may func(command string) bool) *Overview {
 	}
 	o.judgeRefusals(now.Events)
 	o.judgeMemory()
+	o.judgeRecords(src, may)
 	o.addApplications(src, may)
 
 	if slices.ContainsFunc(o.Problems, func(p cluster.Problem) bool { return p.Down }) {

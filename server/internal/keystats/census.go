@@ -118,8 +118,13 @@ func (s *scan) visit(k *store.KeyInfo) {
 		r = t.ofKey(k.Name, k.Bytes)
 	}
 	s.keys++
-	if k.Protected {
+	switch {
+	case k.Protected:
 		r.Protected += k.Bytes
+	case k.IsRecord:
+		r.RecordBytes += k.Bytes
+	default:
+		r.ValueBytes += k.Bytes
 	}
 	r.Keys++
 	r.Bytes += k.Bytes

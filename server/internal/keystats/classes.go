@@ -32,7 +32,9 @@ func (r *Reporter) Classify(prefixes [][]byte) map[int][]activity.KeyClass {
 func (r *Reporter) classify(p int, prefixes [][]byte) []activity.KeyClass {
 	classes, index := []activity.KeyClass{}, map[activity.KeyClass]int{}
 	r.o.Keyspace.Census(p, r.o.Now().UnixMilli(), func(k *store.KeyInfo) {
-		class := activity.KeyClass{DB: k.ID.DB(), Prefix: longestPrefix(prefixes, k.Name), HasTTL: k.HasTTL, Collection: k.Kind.IsCollection()}
+		class := activity.KeyClass{
+			DB: k.ID.DB(), Prefix: longestPrefix(prefixes, k.Name), HasTTL: k.HasTTL, Collection: k.Kind.IsCollection(), Integer: k.Integer,
+		}
 		i, ok := index[class]
 		if !ok {
 			i = len(classes)

@@ -2,7 +2,6 @@ package keystats
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +11,8 @@ import (
 )
 
 // describe returns the text of an explanation, which the command line and the console share.
-func describe(x *activity.Explanation) (facts []activity.Fact) {
+// protected is set if the key's policy would keep it even under a memory limit.
+func describe(x *activity.Explanation, protected bool) (facts []activity.Fact) {
 	add := func(name, format string, args ...any) {
 		facts = append(facts, activity.Fact{Name: name, Text: fmt.Sprintf(format, args...)})
 	}
@@ -38,7 +38,7 @@ func describe(x *activity.Explanation) (facts []activity.Fact) {
 		} else {
 			add("TTL", "%v, until %s", between(x.Time, v.ExpiresAt), timestamp(v.ExpiresAt))
 		}
-		add("evictable", "%s", evictability(x))
+		add("evictable", "%s", evictability(x, protected))
 	case r == nil:
 		add("cause", "unknown, because removal-records is off or maxmemory is too small for any records")
 	default:
@@ -85,6 +85,8 @@ func between(from, to int64) time.Duration {
 
 func causeText(r *activity.Removal) string {
 	switch {
+	case r.Cutoff:
+		return "evicted together with a tag set or counter that could describe it"
 	case r.Limit == "quota":
 		return "evicted for the quota of its prefix"
 	case r.Limit != "":
@@ -103,13 +105,15 @@ func causeText(r *activity.Removal) string {
 	return r.Cause
 }
 
-func evictability(x *activity.Explanation) string {
+func evictability(x *activity.Explanation, protected bool) string {
 	switch {
 	case x.Value.Evictable:
 		return "yes, under the policy " + x.Policy
 	case x.Policy == "noeviction":
 		return "no, because its policy is noeviction"
-	case x.Value.ExpiresAt == 0 && (retention.Scope(x.Policy) == "volatile" || x.Policy == retention.ValuesOnly && isCollection(x.Value.Type)):
+	case protected && x.Policy == retention.ValuesOnly && x.Value.Type == "string":
+		return "no, because it is an integer without a TTL and its policy is " + x.Policy
+	case protected:
 		return "no, because it has no TTL and its policy is " + x.Policy
 	}
 	return "no, because there is no memory limit"
@@ -134,8 +138,4 @@ func ruleText(r *activity.KeyRule) string {
 		return subject
 	}
 	return subject + ", without a quota"
-}
-
-func isCollection(kind string) bool {
-	return slices.Contains([]string{"list", "hash", "set", "zset", "stream"}, kind)
 }

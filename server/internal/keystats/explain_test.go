@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/membership"
 	"github.com/cachedserver/cached/server/store"
@@ -98,6 +99,47 @@ func TestExplainReportsTheLastRemoval(t *testing.T) {
 	f.set("k")
 	f.del("k")
 	f.expect("k", "renamed", "!deleted")
+}
+
+func TestExplainReportsAnEvictionWithATagSet(t *testing.T) {
+	f := newRecorded(t)
+	f.set("page")
+	f.do(func() {
+		f.db.SetEvictionCause(store.CauseCutoff)
+		f.db.Evicted([]byte("page"))
+	})
+	x := f.expect("page", "evicted together with a tag set or counter", "!maxmemory")
+	if r := x.Record.Last; r.Cause != "evicted" || !r.Cutoff {
+		t.Errorf("got %+v, want an eviction by a cutoff", r)
+	}
+}
+
+func TestExplainNamesWhatProtectsAKey(t *testing.T) {
+	f := newRecorded(t)
+	if err := f.ks.SetPolicy(retention.ValuesOnly); err != nil {
+		t.Fatal(err)
+	}
+	f.set("text")
+	f.do(func() {
+		f.db.SetString([]byte("counter"), []byte("42"), 0)
+		f.db.SetString([]byte("limiter"), []byte("42"), f.now+60_000)
+	})
+	f.expect("text", "evictable yes")
+	f.expect("limiter", "evictable yes")
+	f.expect("counter", "no, because it is an integer without a TTL")
+
+	integers := int64(0)
+	for _, class := range f.classify(0, nil) {
+		if class.Integer {
+			integers += class.Keys
+		}
+	}
+	if integers != 2 {
+		t.Errorf("the census has %d integers, want 2", integers)
+	}
+
+	f.ks.SetMaxMemory(0)
+	f.expect("text", "no, because there is no memory limit")
 }
 
 func TestExplainDoesNotClaimThatAFlushedKeyExisted(t *testing.T) {

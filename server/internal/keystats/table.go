@@ -27,6 +27,8 @@ func (r *row) add(o *activity.PrefixStats) {
 	r.Keys += o.Keys
 	r.Bytes += o.Bytes
 	r.Protected += o.Protected
+	r.RecordBytes += o.RecordBytes
+	r.ValueBytes += o.ValueBytes
 	r.NoTTL += o.NoTTL
 	r.NeverRead += o.NeverRead
 	r.Hits += o.Hits
