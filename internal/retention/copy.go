@@ -25,6 +25,7 @@ type Key struct {
 	From, To         int // databases
 	Name             string
 	IsString, HasTTL bool
+	IsInteger        bool // it is a string that holds an integer
 }
 
 // change identifies the keys that one warning covers.
@@ -36,7 +37,7 @@ type change struct {
 
 // evictedIn reports whether a policy with the given Scope may evict the key.
 func (k Key) evictedIn(scope string) bool {
-	return scope == "allkeys" || scope == "volatile" && k.HasTTL || scope == ValuesOnly && (k.HasTTL || k.IsString)
+	return scope == "allkeys" || scope == "volatile" && k.HasTTL || scope == ValuesOnly && (k.HasTTL || k.IsString && !k.IsInteger)
 }
 
 // See notes a copied key.

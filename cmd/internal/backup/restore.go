@@ -181,9 +181,9 @@ func (d *Destination) keys(ctx context.Context, b *Backup, p *Progress, copied *
 			defer t.Close()
 			for file := range files {
 				l := load.New(ctx, t, load.Options{Server: d.server, Databases: d.Databases, Namespaces: d.spaces, Replace: d.Replace, Missing: d.Missing})
-				err := b.load(l, file, load.FileOptions{ReadThrough: d.server.Cached != "", Seen: func(e *rdb.Entry, stored bool) {
+				err := b.load(l, file, load.FileOptions{ReadThrough: d.server.Cached != "", Seen: func(key retention.Key, stored bool) {
 					if p.Keys.Add(1); stored {
-						copied.See(d.Databases.Describe(load.KeyOf(e), e.Type))
+						copied.See(key)
 					}
 				}})
 				loaded, closeErr := l.Close()

@@ -109,9 +109,9 @@ func (o *importOptions) run(file string, std streams) error {
 	err = l.File(rd, load.FileOptions{
 		Library: func(code string) error { return o.importLibrary(t, l, users, code, note) },
 		Admit:   func(db int) error { return o.admit(users, db) },
-		Seen: func(e *rdb.Entry, sent bool) {
-			if found[e.DB] = true; sent {
-				copied.See(o.chosen.Describe(load.KeyOf(e), e.Type))
+		Seen: func(key retention.Key, sent bool) {
+			if found[key.From] = true; sent {
+				copied.See(key)
 			}
 			bar.show(rd.Offset(), stored.Load())
 		},

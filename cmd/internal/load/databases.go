@@ -66,9 +66,9 @@ func (d Databases) Split(list []int) (chosen, others []int) {
 }
 
 // Describe returns what decides whether a key of a chosen database can be evicted.
-func (d Databases) Describe(key Key, t rdb.Type) retention.Key {
+func (d Databases) Describe(key Key, t rdb.Type, isInteger bool) retention.Key {
 	kind, _ := t.Kind()
-	return retention.Key{From: key.DB, To: d.Target(key.DB), Name: key.Name, IsString: kind == rdb.String, HasTTL: key.ExpireAt != 0}
+	return retention.Key{From: key.DB, To: d.Target(key.DB), Name: key.Name, IsString: kind == rdb.String, IsInteger: isInteger, HasTTL: key.ExpireAt != 0}
 }
 
 // KeyOf returns the key of an entry.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/rdb"
 	"github.com/cachedserver/cached/server/value"
 )
@@ -14,9 +15,9 @@ import (
 type FileOptions struct {
 	ReadThrough bool // keep the tags and times of read-through values; otherwise they become strings
 
-	Library func(code string) error         // if not nil, is called for each function library
-	Admit   func(db int) error              // if not nil, can stop the load before a key of a database is stored
-	Seen    func(e *rdb.Entry, stored bool) // if not nil, is called for each key
+	Library func(code string) error              // if not nil, is called for each function library
+	Admit   func(db int) error                   // if not nil, can stop the load before a key of a database is stored
+	Seen    func(key retention.Key, stored bool) // if not nil, is called for each key
 }
 
 // File stores the unexpired keys of the chosen databases of a file.
@@ -29,7 +30,7 @@ func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
 	}
 	for {
 		e, err := rd.Next()
-		stored := false
+		stored, isInteger := false, rd.IsInteger() // before the value is read
 		switch {
 		case l.ctx.Err() != nil:
 			return context.Cause(l.ctx)
@@ -50,7 +51,7 @@ func (l *Loader) File(rd *rdb.Reader, o FileOptions) error {
 			err = l.fileKey(rd, e, o)
 		}
 		if err == nil && o.Seen != nil && e.Function == nil {
-			o.Seen(e, stored)
+			o.Seen(l.o.Databases.Describe(KeyOf(e), e.Type, isInteger), stored)
 		}
 		if err != nil {
 			return err

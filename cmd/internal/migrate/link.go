@@ -174,7 +174,7 @@ func (f *follower) copyEntry(c *load.Loader, rd *rdb.Reader, e *rdb.Entry) error
 		}
 		return f.unsupported(key.DB, key.Name, "its type is not supported")
 	}
-	f.retention.See(f.Databases.Describe(load.KeyOf(e), e.Type))
+	f.retention.See(f.Databases.Describe(load.KeyOf(e), e.Type, rd.IsInteger()))
 	if e.Lease != nil {
 		return f.copyLeased(c, key, rd, e)
 	}

@@ -93,7 +93,7 @@ func (a *attempt) copyPayload(c *load.Loader, key load.Key, payload []byte) erro
 	if err != nil {
 		return a.unsupported(key.DB, key.Name, "its DUMP payload has an unknown format")
 	}
-	a.retention.See(a.Databases.Describe(key, p.Type()))
+	a.retention.See(a.Databases.Describe(key, p.Type(), p.IsInteger()))
 	err = c.Payload(key, p)
 	if errors.Is(err, rdb.ErrNoType) || errors.Is(err, rdb.ErrUnknown) || errors.Is(err, rdb.ErrModule) {
 		return a.unsupported(key.DB, key.Name, "its type is not supported")

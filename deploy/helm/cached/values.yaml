@@ -33,8 +33,8 @@ tls:
     # Anyone with a certificate from that CA can join the cluster.
     existingSecret: ""
 
-# By default, strings and keys with a TTL can be evicted, including locks and sessions. The next two values protect all keys
-# that they do not select, and store them on the volume.
+# By default, keys with a TTL and strings other than integers can be evicted, including locks and sessions. The next two values protect
+# all keys that they do not select, and store them on the volume.
 # Cache databases, such as 1 or [1, 2]. Their keys may be evicted, and never reach the volume.
 evictDb: ""
 # Key prefixes that may be evicted, in quotes, such as "cache:,page:". "none" protects all keys, and "all" protects none.
