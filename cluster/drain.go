@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/internal/errtext"
-	"github.com/cachedserver/cached/internal/layout"
 )
 
 const (
@@ -21,7 +20,7 @@ const (
 // says what was in the way. If all members leave there is nothing to wait for.
 //
 // If ctx has no deadline, Drain gives up when no resync has advanced for Options.DrainTimeout. With
-// Options.KeepQuorum, it does not give up while a quorum depends on this node.
+// Options.KeepQuorum, it does not give up while a quorum or the only copy of a cache partition depends on this node.
 func (n *Node) Drain(ctx context.Context) error {
 	n.proc.BeginDrain()
 	n.departure.begin()
@@ -48,7 +47,7 @@ func (n *Node) Drain(ctx context.Context) error {
 		if latest == "" {
 			return nil
 		}
-		if n.options.KeepQuorum && n.durableQuorumAtRisk(ctx) && ctx.Err() == nil {
+		if n.options.KeepQuorum && n.quorumAtRisk(n.present(ctx), n.Meta()) != "" && ctx.Err() == nil {
 			extend()
 		}
 		if why == "" || ctx.Err() == nil { // after the timeout, all other nodes seem unreachable
@@ -70,13 +69,6 @@ func (n *Node) Drain(ctx context.Context) error {
 		case <-time.After(drainStep):
 		}
 	}
-}
-
-// durableQuorumAtRisk ignores the cache, which is not worth an unlimited wait.
-func (n *Node) durableQuorumAtRisk(ctx context.Context) bool {
-	there := n.present(ctx)
-	s, _ := n.Meta().Only(layout.Durable)
-	return n.quorumAtRisk(there, s) != ""
 }
 
 // SetDrainTimeout replaces Options.DrainTimeout. Call it before Drain.

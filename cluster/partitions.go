@@ -71,6 +71,12 @@ func (n *Node) Term(p int) uint64 { return n.replicas.Term(p) }
 // Epoch is that of this node's replica of p, 0 where it has none.
 func (n *Node) Epoch(p int) uint64 { return n.replicas.Epoch(p) }
 
+// AnnounceRecords reports whether the metadata knows that partition p has tag sets or counters in the given databases.
+// If not, it starts to record that, and may call committed afterwards. Until then, no such key may be acknowledged.
+func (n *Node) AnnounceRecords(p int, databases []int, committed func()) (known bool) {
+	return n.replicas.AnnounceRecords(p, databases, committed)
+}
+
 // Applied is the index of the last entry that this node's Machine has seen of p.
 func (n *Node) Applied(p int) uint64 { return n.replicas.Applied(p) }
 

@@ -22,6 +22,23 @@ var errTakeOver = errors.New("failover did not complete")
 // quorum contains a survivor; see ../ARBITRATION.md. TakeOver reports false and no error if the
 // fenced replica is no longer a voter. It can be retried after an error.
 func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []ServerID) (bool, error) {
+	return g.takeOver(ctx, fenced, survivors, nil)
+}
+
+// TakeOverAndKeep is TakeOver that keeps the fenced replica as a learner. That replica may vote again later, so a late
+// call must have no effect. It therefore fails unless this replica's log still ends with the given term and index.
+func (g *Group) TakeOverAndKeep(ctx context.Context, fenced ServerID, survivors []ServerID, term, index uint64) (bool, error) {
+	return g.takeOver(ctx, fenced, survivors, &position{term: term, index: index})
+}
+
+// takeOver keeps the fenced replica if keepAt is not nil.
+func (g *Group) takeOver(ctx context.Context, fenced ServerID, survivors []ServerID, keepAt *position) (bool, error) {
+	var end position
+	outdated := func() bool {
+		end.term, end.index = g.End()
+		return end.index == 0 || keepAt != nil && end != *keepAt
+	}
+
 	if !g.takingOver.CompareAndSwap(false, true) {
 		return false, errtext.Reword(errTakeOver, "a failover is already in progress")
 	}
@@ -29,15 +46,14 @@ func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []Serve
 	if !slices.Contains(g.voters(), fenced) {
 		return false, nil
 	}
-	if !slices.Contains(survivors, g.opts.Local) || !g.isCandidate() {
+	if !slices.Contains(survivors, g.opts.Local) || !g.isCandidate() || outdated() {
 		return false, errMayNot
 	}
 	term, err := g.reserveTerm(ctx)
 	if err != nil || !slices.Contains(g.voters(), fenced) { // the log could change until the vote
 		return false, err
 	}
-	var end position
-	if end.term, end.index = g.End(); end.index == 0 {
+	if outdated() {
 		return false, errMayNot
 	}
 	if err := g.collectVotes(term, end, survivors); err != nil {
@@ -50,7 +66,7 @@ func (g *Group) TakeOver(ctx context.Context, fenced ServerID, survivors []Serve
 		case <-time.After(probeBackoff):
 		}
 	}
-	if err := g.appendConfiguration(ctx, term, end, g.configurationWithout(fenced, survivors)); err != nil {
+	if err := g.appendConfiguration(ctx, term, end, g.configurationWithout(fenced, survivors, keepAt != nil)); err != nil {
 		return false, err
 	}
 	if len(survivors) > 1 {
@@ -94,8 +110,9 @@ func (g *Group) collectVotes(term uint64, end position, survivors []ServerID) er
 	return nil
 }
 
-// configurationWithout returns a configuration in which the survivors vote. It keeps the other learners.
-func (g *Group) configurationWithout(fenced ServerID, survivors []ServerID) (c raft.Configuration) {
+// configurationWithout returns a configuration in which the survivors vote. It keeps the other learners, and with keep
+// makes the fenced replica one of them.
+func (g *Group) configurationWithout(fenced ServerID, survivors []ServerID, keep bool) (c raft.Configuration) {
 	for _, id := range survivors {
 		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id)})
 	}
@@ -103,6 +120,9 @@ func (g *Group) configurationWithout(fenced ServerID, survivors []ServerID) (c r
 		if id := ServerID(s.ID); s.Suffrage != raft.Voter && id != fenced && !slices.Contains(survivors, id) {
 			c.Servers = append(c.Servers, s)
 		}
+	}
+	if keep {
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(fenced), Address: raft.ServerAddress(fenced), Suffrage: raft.Nonvoter})
 	}
 	return c
 }

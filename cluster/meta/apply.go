@@ -119,6 +119,10 @@ func (s *State) apply(c *Command) error {
 		return s.renewLease(c)
 	case Reset:
 		return s.reset(c)
+	case NoteRecords:
+		return s.noteRecords(c)
+	case BeginCleanup, FinishCleanup:
+		return s.applyCleanup(c)
 	case SetReplicas:
 		return s.setReplicas(c.Generation)
 	case SetSettings:

@@ -17,6 +17,8 @@ type Cache struct {
 	Version   uint64 `json:"version"`             // counts the changes of Databases
 	First     int    `json:"first"`               // the number of the first cache partition
 	Split     *Split `json:"split,omitempty"`     // nil if the cache is fixed to one partition
+
+	Cleanup Cleanup `json:"cleanup,omitzero"` // since FeatureRelease13
 }
 
 // setCacheDatabases replaces the list of cache databases. The first call adds a cache partition that has no replicas yet.

@@ -38,7 +38,7 @@ type Command struct {
 	Keep       int               `json:"keep,omitempty"`
 	Discard    bool              `json:"discard,omitempty"`   // Recreate may destroy superseded replicas; since FeatureRelease6
 	KeepsLog   bool              `json:"keeps_log,omitempty"` // of Stop; since FeatureRelease7
-	Demote     bool              `json:"demote,omitempty"`    // SetRole to Expelling begins a demotion; since FeatureRelease7
+	Demote     bool              `json:"demote,omitempty"`    // SetRole to Expelling begins a demotion, since FeatureRelease7; FenceReplica keeps the replica, since FeatureRelease13
 	Port       int               `json:"port,omitempty"`
 	Period     time.Duration     `json:"period,omitempty"`
 	Expired    map[NodeID]uint64 `json:"expired,omitempty"`   // the last renewals of expired leases
@@ -49,6 +49,7 @@ type Command struct {
 	Rules      *layout.Rules     `json:"rules,omitempty"`
 	History    History           `json:"history,omitzero"`
 	Surplus    []int64           `json:"surplus,omitempty"`
+	At         int64             `json:"at,omitempty"` // Unix ms; since FeatureRelease13
 	Databases  []int             `json:"databases,omitempty"`
 	Cache      bool              `json:"cache,omitempty"` // the command concerns the cache partitions; since FeatureRelease12
 }
@@ -111,6 +112,9 @@ const (
 	CommitColocation Kind = "colocate"     // Attempt; since FeatureRelease9
 	SetHistory       Kind = "history"      // History; since FeatureRelease9
 	SetSurplus       Kind = "surplus"      // Surplus: replaces State.Surplus; since FeatureRelease10
+	NoteRecords      Kind = "records"      // Partition, Epoch, Databases: adds to Partition.RecordDatabases; since FeatureRelease13
+	BeginCleanup     Kind = "begincleanup" // Attempt (State.CacheResets), Expired; since FeatureRelease13
+	FinishCleanup    Kind = "cleaned"      // Attempt (State.CacheResets), Partition; since FeatureRelease13
 	Many             Kind = "many"         // Batch: each as if it came alone
 )
 

@@ -65,7 +65,7 @@ func (s *State) fenceReplica(c *Command) error {
 	if !s.ArbitratesIn(p) || p.Fenced != 0 || r.Role == Learner || s.SurvivorsOf(p, r) == nil {
 		return errtext.Reword(ErrStale, "the replica of partition %d on node %s is unreachable, but cannot be removed safely", c.Partition, c.ID)
 	}
-	p.Fenced, r.Role = r.Generation, Expelling
+	p.Fenced, r.Role, r.Kept = r.Generation, Expelling, c.Demote
 	return nil
 }
 
@@ -77,8 +77,8 @@ func (s *State) checkFence(p *Partition, r *Replica, c *Command) error {
 	othersVote := slices.ContainsFunc(p.VotersExcept(r.Generation), Replica.CertainlyVotes)
 	var refused bool
 	switch {
-	case r.Generation == p.Fenced: // it regains its role only as the last voter of its group
-		refused = c.Kind == SetRole && othersVote
+	case r.Generation == p.Fenced: // it regains its vote only as the last voter of its group
+		refused = c.Kind == SetRole && othersVote && c.Role != Learner
 	case c.Kind == Unassign:
 		refused = r.Role != Learner
 	default:

@@ -37,7 +37,7 @@ func (s *State) assign(c *Command) error {
 	}
 	n := s.Nodes[c.ID]
 	switch {
-	case p.Epoch != c.Epoch || p.Epoch == 0 || p.Cache && s.CacheClosed():
+	case p.Epoch != c.Epoch || p.Epoch == 0 || p.Closed():
 		return errtext.Reword(ErrStale, "partition %d was recreated while the request was in progress", c.Partition)
 	case n == nil || n.State == Removed:
 		return errtext.Reword(ErrNoNode, "cannot add a replica on %s: no such node in the cluster", c.ID)
@@ -80,7 +80,7 @@ func (s *State) setRole(c *Command) error {
 		// from before, since voters are surely in their group (see survivor).
 		return errtext.Reword(ErrStale, "the replica of partition %d on node %s changed state while the request was in progress", c.Partition, c.ID)
 	}
-	demoted := r.Generation == p.Demoting && c.Role == Learner && p.Fenced == 0
+	demoted := c.Role == Learner && (r.Generation == p.Demoting && p.Fenced == 0 || r.Generation == p.Fenced && r.Kept)
 	if !demoted && !slices.Contains(mayFollow[r.Role], c.Role) {
 		return errtext.Reword(ErrRefused, "invalid state change for the replica of partition %d on node %s (from '%s' to '%s')", c.Partition, c.ID, r.Role, c.Role)
 	}
@@ -95,7 +95,7 @@ func (s *State) setRole(c *Command) error {
 	} else if r.Generation == p.Demoting {
 		p.Demoting = 0
 	}
-	r.Role = c.Role
+	r.Role, r.Kept = c.Role, r.Kept && c.Role == Learner
 	if c.Role == Voter && r.Generation != p.Sole {
 		p.Sole = 0
 	}

@@ -82,7 +82,10 @@ func (s *State) reset(c *Command) error {
 // CheckTerm refuses a reset that is logged in another term than the one in which it was planned. The
 // leader of the later term may have extended the leases that the reset considers expired.
 func (s *State) CheckTerm(c *Command, term uint64) error {
-	isReset := func(c Command) bool { return c.Kind == Reset || c.Kind == Recreate && c.Cache }
+	isReset := func(c Command) bool {
+		closesOne := c.Cache && c.Partition != 0 // that is always safe, and a partition may ask for it itself
+		return c.Kind == Reset && !closesOne || c.Kind == Recreate && c.Cache || c.Kind == BeginCleanup
+	}
 	if s.Feature >= FeatureRelease7 && c.Term != term && (isReset(*c) || slices.ContainsFunc(c.Batch, isReset)) {
 		return errtext.Reword(ErrStale, "no partition was reset, because the leader of the cluster metadata has changed")
 	}

@@ -199,7 +199,7 @@ func (s *State) commitSplit(c *Command, field **Split) error {
 
 	s.growPartitions(first + layout.SplitCount)
 	for p := first; p < first+layout.SplitCount; p++ {
-		s.Partitions[p] = &Partition{Epoch: x.Epoch, Founders: x.Founders(p), Replicas: x.Founders(p), Cache: parent.Cache}
+		s.Partitions[p] = &Partition{Epoch: x.Epoch, Founders: x.Founders(p), Replicas: x.Founders(p), Cache: parent.Cache, ResetAt: parent.ResetAt}
 		s.Generation += uint64(len(parent.Replicas))
 	}
 	if len(c.Anchors) > 0 {

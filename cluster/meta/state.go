@@ -112,6 +112,9 @@ type Replica struct {
 	Generation uint64 `json:"generation"` // counts the assignments; never the same twice
 	Role       Role   `json:"role"`
 	Cache      bool   `json:"cache,omitempty"` // it has no disk, so Lineage is its node's incarnation
+
+	// Kept marks a fenced replica that stays as a learner, until it is promoted again. Since FeatureRelease13.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // Partition is where one partition lives.
@@ -133,6 +136,11 @@ type Partition struct {
 	// Since FeatureRelease7.
 	Demoting uint64 `json:"demoting,omitempty"` // generation of the Expelling replica that will stay as a learner, or 0
 	NoRoom   NodeID `json:"no_room,omitempty"`  // the node that should get a replica but has no room for it
+
+	// These fields belong to cache partitions; see cache_reset.go. Since FeatureRelease13.
+	RecordDatabases []int `json:"record_databases,omitempty"` // those that have had a tag set or counter in this epoch
+	RecordsKnown    bool  `json:"records_known,omitempty"`    // otherwise any database may have had one
+	ResetAt         int64 `json:"reset_at,omitempty"`         // Unix ms; when the partition last lost its keys, or 0
 }
 
 // State is the metadata at one index of the meta group's log. It is never
@@ -157,7 +165,7 @@ type State struct {
 	Resets     int          `json:"resets,omitempty"` // how many times a partition was reset
 	Fenced     bool         `json:"fenced,omitempty"` // the cluster refuses writes to keys and libraries
 
-	// CacheResets counts how often the cache was emptied after a failure. Since FeatureRelease12.
+	// CacheResets counts the commands that have emptied cache partitions after a failure. Since FeatureRelease12.
 	CacheResets int `json:"cache_resets,omitempty"`
 
 	// Split is nil if the partition count is fixed. Since FeatureRelease8.
@@ -303,6 +311,9 @@ const FeatureRelease11 = FeatureRelease10 + 1
 
 // FeatureRelease12 is the protocol version of cached 0.9.0.
 const FeatureRelease12 = FeatureRelease11 + 1
+
+// FeatureRelease13 is the protocol version since which a fenced cache replica is kept, and a cache partition restarts alone.
+const FeatureRelease13 = FeatureRelease12 + 1
 
 // A running node works with the nodes, tools and mirrors of the previous release, and with no older ones. The earlier
 // protocol versions remain only because Apply replays stored logs.

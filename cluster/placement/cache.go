@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,24 +18,48 @@ func planCache(s *meta.State, o *Observations) []Step {
 	if s.Cache.First == 0 {
 		return nil
 	}
-	pl := plannerFor(s, o, layout.Cache)
-	if s.CacheClosed() {
-		c := meta.Command{Kind: meta.Recreate, Cache: true, Epoch: pl.state.Partitions[0].Epoch, Table: pl.place(ring.Limits{}), Expired: o.CacheExpired}
-		if len(c.Table[0]) == 0 || !s.MayFoundCache(o.CacheExpired) {
-			return nil
-		}
-		return []Step{{Action: Commit, Partition: -1, Command: c, Why: "no node can serve an earlier epoch of the cache"}}
-	}
 
+	pl := plannerFor(s, o, layout.Cache)
 	pl.plan()
 	for i := range pl.steps {
 		step := &pl.steps[i]
-		if step.Partition += s.Cache.First; step.Command.Cache {
+		step.Partition += s.Cache.First
+		if step.Command.Cache && s.Feature < meta.FeatureRelease13 {
 			return []Step{*step} // it closes all partitions
 		}
 		step.Command.Partition = step.Partition
 	}
+
+	if s.MayFoundCache(o.CacheExpired) {
+		return append(pl.steps, restartCache(s, o)...)
+	}
 	return pl.steps
+}
+
+// restartCache returns the next step towards the restart of the closed partitions, whose old replicas have all stopped.
+func restartCache(s *meta.State, o *Observations) []Step {
+	c := meta.Command{Kind: meta.BeginCleanup, Attempt: uint64(s.CacheResets), Expired: o.CacheExpired}
+	const why = "no node can serve an earlier epoch of the cache partitions"
+
+	switch {
+	case s.CacheIsClean():
+		// An empty partition has no reason to wait for a node.
+		pl := plannerFor(s, o, layout.Cache)
+		for id, h := range pl.seen.Nodes { // order: each by itself
+			if !h.Alive {
+				h.DeadFor = max(h.DeadFor, o.DeadAfter)
+				pl.seen.Nodes[id] = h
+			}
+		}
+
+		c.Kind, c.Cache, c.Epoch, c.Table = meta.Recreate, true, pl.state.Partitions[0].Epoch, pl.place(ring.Limits{})
+		if len(c.Table[0]) == 0 {
+			return nil
+		}
+	case s.Cache.Cleanup.Begun:
+		return nil
+	}
+	return []Step{{Action: Commit, Partition: -1, Command: c, Why: why}}
 }
 
 // judgeForCache changes what counts as a failure. The cache needs the cache lease of a node, but not its disk.
@@ -42,10 +67,11 @@ func (o *Observations) judgeForCache(s *meta.State) {
 	o.Nodes, o.Memory.Disk = maps.Clone(o.Nodes), nil
 	o.ResetAfter, o.Expired = o.CacheResetAfter, o.CacheExpired
 	o.FenceAfter = o.FenceAfter * 2 / 3 // a late election timeout must still leave the pause below 2 s
-	closed, away := len(s.Partitions[0].Founders) == 0, false
+	away := false
 	for id, h := range o.Nodes { // order: each by itself
 		h.Unhealthy, h.LastResort = h.Slow, h.LastResort || h.DiskFailed
-		if _, expired := o.Expired[id]; expired || closed && !h.Alive || h.DiskFailed && s.Carries(id) == 0 {
+		h.DeadFor = min(h.DeadFor, cmp.Or(o.SinceLapse, h.DeadFor))
+		if _, expired := o.Expired[id]; expired || h.DiskFailed && s.Carries(id) == 0 {
 			h.Alive, h.DeadFor = false, max(h.DeadFor, o.DeadAfter)
 		}
 		o.Nodes[id] = h
@@ -70,9 +96,13 @@ func (pl *planner) lacksVoter(part *meta.Partition) bool {
 	})
 }
 
-// closeCache returns the step that empties the whole cache. It returns false if no node could run a new one.
+// closeCache returns the step that empties a partition. It returns false if no node could run a new one.
 func (pl *planner) closeCache(p int, cause string) (Step, bool) {
 	c := meta.Command{Kind: meta.Reset, Cache: true, Epoch: pl.state.Partitions[p].Epoch}
+	if pl.state.Feature >= meta.FeatureRelease13 && !pl.seen.Now.IsZero() {
+		c.At = pl.seen.Now.UnixMilli()
+	}
+
 	return Step{Action: Commit, Command: c, Why: fmt.Sprintf("cache partition %d %s", pl.seen.first+p, cause)}, len(pl.desired[p]) > 0
 }
 

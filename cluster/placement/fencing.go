@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -23,33 +24,68 @@ func (pl *planner) arbitrate(p int, part *meta.Partition) (Step, bool) {
 		if best == nil {
 			return Step{}, false
 		}
-		return Step{Action: TakeOver, Leader: best.Node, Replica: *fenced, Survivors: part.VotersExcept(part.Fenced), Why: "the partition must continue without its unreachable replica"}, true
+		return Step{Action: TakeOver, Leader: best.Node, Replica: *fenced, Survivors: part.VotersExcept(part.Fenced), End: best.LogEnd, Why: "the partition must continue without its unreachable replica"}, true
 	}
 	if !pl.state.Arbitrates() {
 		return Step{}, false
 	}
-	for _, r := range part.VotersExcept(0) {
+
+	// The replica with the worst symptoms is fenced, if that is possible. Another one waits longer.
+	voters := part.VotersExcept(0)
+	slices.SortStableFunc(voters, func(a, b meta.Replica) int { return pl.compareSymptoms(p, &b, &a) })
+
+	for _, r := range voters {
 		if n := pl.state.Nodes[r.Node]; n != nil && n.FullStop && !n.Silent && !part.Cache { // it returns with the rest of the cluster
 			continue
 		}
-		wait, why := pl.seen.FenceAfter, "the replica is unreachable"
 		best := pl.bestSurvivor(p, &r)
-		switch {
-		case best == nil:
+		if best == nil || !pl.mayFence(r.Node, best.Node) {
 			continue
+		}
+
+		wait, why := pl.seen.FenceAfter, "the replica is unreachable"
+		switch {
 		case pl.evacuates(r.Node):
 			wait, why = 0, whyUnhealthy
-		case pl.stalled(p, &r) == nil:
-		case pl.evacuates(best.Node): // the other replica is the one to keep
+		case pl.stalled(p, &r) == nil && !pl.seen.Nodes[r.Node].Heard:
+		case pl.stalled(p, &r) != nil && pl.evacuates(best.Node): // the other replica is the one to keep
 			continue
+		case pl.compareSymptoms(p, &r, part.Find(best.Node)) < 0:
+			wait, why = 6*wait, "the replicas cannot elect a leader"
 		default: // a split vote may still resolve itself
 			wait, why = 2*wait, "the replicas cannot elect a leader"
 		}
-		if best.For >= wait && best.For > 0 {
-			return Step{Action: Commit, Why: why, Command: meta.Command{Kind: meta.FenceReplica, Partition: p, ID: r.Node, Generation: r.Generation}}, true
+		if pl.evidence(best.For) >= wait && best.For > 0 {
+			return pl.fence(p, &r, why), true
 		}
 	}
 	return Step{}, false
+}
+
+// compareSymptoms returns a positive number if the replica a is more likely than b to be the cause of a stall.
+func (pl *planner) compareSymptoms(p int, a, b *meta.Replica) int {
+	symptoms := func(r *meta.Replica) []int {
+		h := pl.seen.Nodes[r.Node]
+		return []int{oneIf(pl.evacuates(r.Node)), oneIf(!h.Heard), h.Lapses, oneIf(pl.stalled(p, r) == nil)}
+	}
+	return slices.Compare(symptoms(a), symptoms(b))
+}
+
+// mayFence reports whether the controller is fit to fence a node in favour of another. If it is unwell, the fault may
+// be its own or the network's, so it fences only itself, and only if it has had more lapses.
+func (pl *planner) mayFence(id, survivor NodeID) bool {
+	return pl.seen.Unwell == "" || pl.seen.Unwell == id && pl.seen.Nodes[id].Lapses > pl.seen.Nodes[survivor].Lapses
+}
+
+// evidence returns the part of a duration up to now in which the controller has heard other nodes.
+func (pl *planner) evidence(d time.Duration) time.Duration {
+	return min(d, cmp.Or(pl.seen.SinceLapse, d))
+}
+
+// fence returns the step that fences a replica. A cache replica keeps its memory, and catches up when it returns.
+func (pl *planner) fence(p int, r *meta.Replica, why string) Step {
+	keep := r.Cache && !pl.state.Dead(r) && pl.state.Feature >= meta.FeatureRelease13
+	return Step{Action: Commit, Why: why, Command: meta.Command{Kind: meta.FenceReplica, Partition: p, ID: r.Node, Generation: r.Generation, Demote: keep}}
 }
 
 // stalled returns the report of a replica that has its data and no leader, or nil.
@@ -83,7 +119,7 @@ func (pl *planner) bestSurvivor(p int, fenced *meta.Replica) (best *Stalled) {
 	return best
 }
 
-// fenced removes the fenced replica of a partition that has a leader. It does not wait for a
+// fenced removes or demotes the fenced replica of a partition that has a leader. It does not wait for a
 // replacement, because no learner is promoted during a fence.
 func (v *view) fenced() (Step, bool) {
 	const why = "the partition has continued without this replica"
@@ -92,7 +128,11 @@ func (v *view) fenced() (Step, bool) {
 	case r == nil:
 	case v.server(r) == nil:
 		return v.commit(meta.Unassign, r, 0, why)
+	case r.Kept && !v.server(r).Voter:
+		return v.commit(meta.SetRole, r, meta.Learner, why)
 	case !v.quorumWithout(r.Node, r.Generation):
+	case r.Node != v.group.Leader && r.Kept:
+		return v.order(Demote, *r, why)
 	case r.Node != v.group.Leader:
 		return v.order(Expel, *r, why)
 	default:
@@ -131,8 +171,8 @@ func (v *view) unhealthy() (Step, bool) {
 			if to := v.successor(v.led(), ready); to != nil {
 				return v.order(Transfer, *to, whyUnhealthy)
 			}
-		} else if v.mayLead(v.group.Leader) && v.quorumWithout(r.Node, r.Generation) {
-			return Step{Action: Commit, Why: whyUnhealthy, Command: meta.Command{Kind: meta.FenceReplica, Partition: v.p, ID: r.Node, Generation: r.Generation}}, true
+		} else if v.mayLead(v.group.Leader) && v.quorumWithout(r.Node, r.Generation) && v.mayFence(r.Node, v.group.Leader) {
+			return v.fence(v.p, r, whyUnhealthy), true
 		}
 	}
 	return Step{}, false

@@ -31,6 +31,13 @@ type Observations struct {
 	CacheResetAfter time.Duration     // like ResetAfter, for the cache
 	CacheExpired    map[NodeID]uint64 // like Expired, for the cache leases; 0 for a node that has failed to get one
 
+	Now time.Time // dates the resets of cache partitions
+
+	// SinceLapse is the time since the controller last heard nobody, or 0 if that has never happened. Nothing before
+	// it is evidence against another node.
+	SinceLapse time.Duration
+	Unwell     NodeID // the controller's node while its last lapse is recent, or ""
+
 	Traffic       map[NodeID]*meta.Traffic // from recent reports
 	IgnoreTraffic bool                     // a node is configured to keep leaders spread
 	Streaming     bool                     // a change feed or a backup is open, so optional transfers must wait
@@ -57,6 +64,9 @@ type Health struct {
 
 	Slow       bool // it is Unhealthy, and has symptoms that are not those of its disk
 	DiskFailed bool
+
+	Heard  bool // a message has just arrived from it
+	Lapses int  // how often it has recently stalled or heard nobody
 }
 
 // Group is a partition's group as its leader last reported it.
@@ -110,6 +120,7 @@ type Step struct {
 	Config    uint64 // the configuration the order was made for
 	Replica   meta.Replica
 	Survivors []meta.Replica // of TakeOver
+	End       meta.LogEnd    // of TakeOver; the report on which it is based
 	Why       string
 
 	Optional bool // the Transfer only improves performance, so it can wait for a feed or backup
@@ -271,6 +282,9 @@ func desired(s *meta.State, o *Observations) [][]NodeID {
 // pressing first.
 func (pl *planner) partition(p int) (Step, bool) {
 	part, g := pl.state.Partitions[p], pl.group(p)
+	if part.Closed() {
+		return Step{}, false
+	}
 	if step, ok := pl.arbitrate(p, part); ok {
 		return step, true
 	}

@@ -9,8 +9,8 @@ import (
 // reset restarts a leaderless partition empty if the policy allows it.
 func (pl *planner) reset(p int, part *meta.Partition, g *Group) (Step, bool) {
 	seen := pl.seen
-	if part.Cache && g.Leaderless >= seen.ResetAfter && pl.lacksVoter(part) {
-		return pl.closeCache(p, "had no majority for the period of the lease")
+	if part.Cache && pl.evidence(g.Leaderless) >= seen.ResetAfter && pl.lacksVoter(part) {
+		return pl.closeCache(p, "has waited too long for its replicas")
 	}
 	if part.Cache || seen.ResetAfter == 0 || g.Leaderless < seen.ResetAfter || !pl.state.MayReset(part, seen.Expired) {
 		return Step{}, false

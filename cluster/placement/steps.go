@@ -148,7 +148,10 @@ func (v *view) learners() (Step, bool) {
 			return v.commit(meta.Unassign, r, 0, "the replica's node cannot complete the resync")
 		case s == nil:
 			return v.order(AddLearner, *r, "the partition was assigned a new replica")
-		case !s.CaughtUp || !s.Contact || r.Role == meta.Learner && v.state.StandsBy(r.Node):
+		case !s.CaughtUp || !s.Contact || r.Role == meta.Learner && (v.state.StandsBy(r.Node) || v.away(r) || v.promotes()):
+			if r.Role == meta.Learner && v.part.Cache { // a kept replica and its substitute race for the vote
+				continue
+			}
 		case !v.mayPromote():
 			v.waits(r)
 		case r.Role == meta.Learner:
@@ -223,8 +226,34 @@ func (v *view) replacement() (Step, bool) {
 	return Step{}, false
 }
 
+// promotes reports whether a replica of the partition is getting its vote.
+func (v *view) promotes() bool {
+	return slices.ContainsFunc(v.part.Replicas, func(r meta.Replica) bool { return r.Role == meta.Promoting })
+}
+
+// away reports whether a kept replica waits for its node to return or recover.
+func (v *view) away(r *meta.Replica) bool {
+	return r.Kept && (!v.mayCarry(r.Node) || v.evacuates(r.Node))
+}
+
+// outrun reports whether a cache partition has all of its voters without a learner, because another one has won the race.
+func (v *view) outrun(r *meta.Replica) bool {
+	voters := 0
+	for _, other := range v.part.Replicas {
+		voters += oneIf(other.Role == meta.Voter && (r.Kept || slices.Contains(v.desired[v.p], other.Node)))
+	}
+	return v.part.Cache && r.Role == meta.Learner && voters >= v.state.Replicas
+}
+
 // abandoned says that a learner's node is no place for it any more.
 func (v *view) abandoned(r *meta.Replica) bool {
+	if v.outrun(r) {
+		return true
+	}
+	if n := v.state.Nodes[r.Node]; r.Kept && n != nil {
+		return n.State != meta.Active || n.Silent
+	}
+
 	h, known := v.seen.Nodes[r.Node]
 	return !v.mayCarry(r.Node) || v.evacuates(r.Node) || (known && !h.Alive && h.DeadFor > learnerPatience && !v.state.StandsBy(r.Node))
 }
@@ -333,7 +362,7 @@ func (v *view) assign(id NodeID, want []NodeID) (Step, bool) {
 		return Step{}, false
 	}
 	for i := range v.part.Replicas { // one change a partition at a time
-		if role := v.part.Replicas[i].Role; role == meta.Learner || role == meta.Promoting {
+		if r := &v.part.Replicas[i]; r.Role == meta.Learner && !v.away(r) || r.Role == meta.Promoting {
 			return Step{}, false
 		}
 	}

@@ -72,6 +72,8 @@ type Options struct {
 	Durable bool
 	// Unwritable, if set, reports that failed disks keep a partition from committing entries.
 	Unwritable func(p int) bool
+	// AnnounceRecords, if set, is cluster.Node.AnnounceRecords.
+	AnnounceRecords func(p int, databases []int, committed func()) (known bool)
 	// DiskFailed, if set, reports whether a member cannot write its WAL.
 	DiskFailed func(cluster.NodeID) bool
 
@@ -119,7 +121,7 @@ func New(o Options) *Log {
 	l.rounds.Open(o.Synced)
 	leaders := host.NewLeaders(h, func(p int) bool { return replicas[p].Leads() })
 	l.txns = txn.New(h, leaders, l.Demand, replicas, txn.Commands{Steps: o.Steps, StepCommand: o.StepCommand}, o.Contention)
-	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, EventsInDoubt: o.EventsInDoubt, BeforeCommit: o.BeforeCommit, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable})
+	shared := replica.NewShared(h, l.rounds, l.txns.Outcomes, replica.Hooks{Publish: o.Publish, EventsInDoubt: o.EventsInDoubt, BeforeCommit: o.BeforeCommit, Led: o.Led, Busy: o.Busy, Unwritable: o.Unwritable, AnnounceRecords: o.AnnounceRecords})
 	for p, m := range marks.NewStates(h.Engine, h.Table, h) {
 		if replicas[p] = replica.New(h, shared, p, m); o.Mirrors != nil {
 			replicas[p].Observers.Add(fsm.Marked|fsm.Conflicted, o.Mirrors)

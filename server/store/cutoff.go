@@ -132,6 +132,8 @@ type cutoffs struct {
 	databases []cutoff
 	usedAt    []atomic.Int64 // by partition; see AssumeRecordsUsed
 
+	recorded []atomic.Pointer[[]int] // by partition; see RecordDatabases
+
 	records atomic.Bool // a record has had a stamp
 	urgent  atomic.Bool // see CutoffIsUrgent
 
@@ -148,6 +150,7 @@ type cutoffs struct {
 func (ks *Keyspace) openCutoffs() {
 	c := &ks.cutoffs
 	c.databases, c.usedAt = make([]cutoff, ks.o.Databases), make([]atomic.Int64, len(ks.partitionSizes))
+	c.recorded = make([]atomic.Pointer[[]int], len(c.usedAt))
 	c.measured = make([]stripeMeasurement, len(ks.stripes))
 
 	// An append-only file has no reads.

@@ -256,6 +256,7 @@ func (s *stripe) swap(a, b int) {
 		}
 	}
 
+	s.renoteRecorded()
 	if ruled {
 		s.adoptPrefixes()
 	}

@@ -104,6 +104,7 @@ func (db *DB) Partition() int { return db.v.only }
 
 // Clear empties a partition in all databases.
 func (ks *Keyspace) Clear(p int) {
+	ks.cutoffs.recorded[p].Store(nil)
 	ks.eachOf(p, func(s *stripe) {
 		s.reset()
 		s.forgetRemovals()

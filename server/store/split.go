@@ -40,7 +40,9 @@ func (ks *Keyspace) divide(r *region) {
 	for p := r.first; p < r.first+(r.hi-r.lo)/r.fixed; p++ {
 		ledger, part := parent.clone(), ks.of(p)
 		var size, saved int64
+		ks.cutoffs.recorded[p].Store(nil)
 		for i := range part {
+			part[i].renoteRecorded()
 			part[i].ledger.Store(ledger)
 			size, saved = size+part[i].toldDataset, saved+part[i].toldSaved
 		}

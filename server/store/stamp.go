@@ -111,6 +111,7 @@ func (o *oldest) add(st stamp, now int64) {
 // indexStamps summarizes the stamps of a database in a stripe.
 type indexStamps struct {
 	stamped      bool                // it has had a stamp
+	recorded     bool                // it is in RecordDatabases
 	stampedBytes [stampClasses]int64 // parts of dataset
 	oldest       oldest              // it may omit the keys in stripe.victims
 	seen         oldest              // becomes oldest at the end of a sweep
@@ -219,8 +220,8 @@ func (s *stripe) noteStamp(ix *index, st stamp) {
 
 	if st.class() == valueClass {
 		s.ks.noteValue(ix.home, st.time(now))
-	} else if !s.ks.cutoffs.records.Load() {
-		s.ks.cutoffs.records.Store(true)
+	} else if !ix.recorded {
+		s.noteRecorded(ix)
 	}
 }
 

@@ -42,17 +42,13 @@ func (c *Controller) extendCacheLease(id meta.NodeID, incarnation uint64, done f
 }
 
 // expiredCacheLeases returns placement.Observations.CacheExpired. The caller must hold c.mu, and must have read s before now.
-func (c *Controller) expiredCacheLeases(s *meta.State, now time.Time) map[meta.NodeID]uint64 {
-	if now.Sub(c.leasesCheckedAt) > 3*planEvery { // this node was paused, and the others had no chance to extend
-		clear(c.cacheLeases)
-	}
-	c.leasesCheckedAt = now
-
+func (c *Controller) expiredCacheLeases(s *meta.State, now time.Time, sinceLapse time.Duration) map[meta.NodeID]uint64 {
 	expired := map[meta.NodeID]uint64{}
 	for id, n := range s.Nodes { // order: each by itself
 		switch seen, lease := c.cacheLeases[id], n.Lease.Cache; {
 		case seen.incarnation != n.Incarnation || seen.renewal != lease.Renewal:
 			c.cacheLeases[id] = seenCacheLease{n.Incarnation, lease.Renewal, now}
+		case sinceLapse != 0 && sinceLapse < c.proc.CacheLeasePeriod(): // the others have had no chance to extend
 		case now.Sub(seen.at) >= cmp.Or(lease.Period, c.proc.CacheLeasePeriod()):
 			expired[id] = lease.Renewal
 		}

@@ -1,14 +1,33 @@
 package control
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/internal/wire"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
 )
 
 // fenceAfter returns how long a replica must be leaderless before its peer is fenced.
 func (c *Controller) fenceAfter() time.Duration { return c.options.Heartbeat * 3 / 2 }
+
+// confirmFence sends a takeover order once a barrier has shown that its fence was in force after the survivor's report.
+// A kept replica may get its vote back, so an order from outdated metadata could remove it without a fence.
+func (c *Controller) confirmFence(s placement.Step) {
+	c.metadata.Group().Barrier(func(err error) {
+		part := c.metadata.Meta().Partition(s.Partition)
+		if err == nil && (part.Fenced != s.Replica.Generation || !slices.Equal(part.VotersExcept(part.Fenced), s.Survivors)) {
+			err = meta.ErrStale
+		}
+
+		if err != nil {
+			c.orderDone(s, err)
+		} else {
+			c.send(s)
+		}
+	})
+}
 
 // stalledReplicas returns the current reports of leaderless replicas by partition. Such replicas
 // report every ReportSoon. The caller must hold c.mu.

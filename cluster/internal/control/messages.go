@@ -24,12 +24,17 @@ func describePlacement(c meta.Command) string {
 	case meta.Rebuild:
 		return fmt.Sprintf("scheduling a full resync of partition %d on %s", c.Partition, c.ID)
 	case meta.Recreate, meta.Reset:
-		if c.Cache && c.Kind == meta.Reset {
+		switch {
+		case c.Cache && c.Kind == meta.Recreate:
+			return "starting the empty cache partitions"
+		case c.Cache && c.Partition == 0:
 			return "emptying the cache"
-		} else if c.Cache {
-			return "starting the cache"
+		case c.Cache:
+			return fmt.Sprintf("emptying cache partition %d", c.Partition)
 		}
 		return fmt.Sprintf("recreating partition %d", c.Partition)
+	case meta.BeginCleanup:
+		return "evicting the keys that depend on the emptied cache partitions"
 	case meta.FinishRecovery:
 		return fmt.Sprintf("finishing the recovery of partition %d", c.Partition)
 	case meta.SetNoRoom:

@@ -181,4 +181,4 @@ func WithDefaults(o Options) Options {
 // group's commands, of entries and snapshots of partitions, of calls. It grows
 // with anything that older nodes would not understand, which then stays off until
 // Feature has come up to it.
-const ProtocolVersion = meta.FeatureRelease12
+const ProtocolVersion = meta.FeatureRelease13

@@ -24,5 +24,9 @@ func (p *Process) ResetPeriod() time.Duration {
 // CacheLeasePeriod returns how long a cache partition has no majority before the cache is emptied: 5 s by default.
 func (p *Process) CacheLeasePeriod() time.Duration { return 10 * p.options.Heartbeat }
 
+// CacheResetPeriod returns how long a cache partition waits for a copy that is not proven dead: 30 s by default. It
+// counts from the leader's last report, which may precede the fault by ReportEvery.
+func (p *Process) CacheResetPeriod() time.Duration { return 60*p.options.Heartbeat + p.ReportEvery() }
+
 // ReportEvery is how often a node reports without news: 2 s by default.
 func (p *Process) ReportEvery() time.Duration { return 4 * p.options.Heartbeat }

@@ -26,10 +26,11 @@ func (h *Host) followCacheResets(s *meta.State) {
 		h.proc.Loop(func() {
 			for ; h.proc.Context().Err() == nil; h.proc.SleepOrStop(alarm.UntilNext(h.options.Heartbeat)) {
 				h.renewCacheLease()
+				h.tendCache()
 			}
 		})
 	case changed:
-		h.log.Info("the cache restarts empty, because one of its partitions has lost its majority", "resets", s.CacheResets)
+		h.log.Info("a cache partition has lost its replicas, and restarts empty", "resets", s.CacheResets)
 		h.renewCacheLease()
 	}
 }

@@ -1,6 +1,7 @@
 package replicas
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -31,7 +32,10 @@ func (r *replica) stalledFor() time.Duration {
 	if !r.arbitrates() || r.broken.Load() {
 		return 0
 	}
-	return max(0, r.host.proc.Now()-time.Duration(r.stallsFrom.Load()))
+
+	// While this node heard nobody, its peer may have been well.
+	stalled := max(0, r.host.proc.Now()-time.Duration(r.stallsFrom.Load()))
+	return min(stalled, cmp.Or(r.host.watch.Lapses().Since, stalled))
 }
 
 // takeOver continues the partition without the fenced replica that the order names.
@@ -40,6 +44,15 @@ func (r *replica) takeOver(ctx context.Context, o wire.Order) error {
 	for _, s := range o.Survivors {
 		survivors = append(survivors, wire.ServerID(s))
 	}
+
+	if o.Replica.Kept {
+		demoted, err := r.group.TakeOverAndKeep(ctx, wire.ServerID(o.Replica), survivors, o.End.Term, o.End.Index)
+		if demoted {
+			r.host.log.Warn("an unreachable cache replica was fenced. The partition stays available with one copy, until the replica has caught up or is replaced", "partition", r.p, "fenced", o.Replica.Node)
+		}
+		return err
+	}
+
 	removed, err := r.group.TakeOver(ctx, wire.ServerID(o.Replica), survivors)
 	if removed {
 		r.host.log.Warn("an unreachable replica was fenced (removed from its partition). The partition stays available. Redundancy is reduced until a new replica has resynced", "partition", r.p, "fenced", o.Replica.Node)

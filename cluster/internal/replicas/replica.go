@@ -34,6 +34,7 @@ type replica struct {
 	cache      bool
 	group      *group.Group
 	broken     atomic.Bool
+	announcing atomic.Bool   // see Host.AnnounceRecords
 	isolated   atomic.Bool   // see Host.IsolateReplicas
 	resumed    atomic.Bool   // see mayBeOutdated
 	stallsFrom atomic.Int64  // on the clock local.Process.Now; see stalledFor

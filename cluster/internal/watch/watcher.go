@@ -39,6 +39,7 @@ type Watcher struct {
 	monitor   health.Monitor
 	exchange  healthExchange
 	overloads peerOverloads
+	lapses    lapseWatch
 
 	diskWatch diskWatch
 	noted     datadir.Progress // what NoteWritten wrote last; WatchDiskLoop's own

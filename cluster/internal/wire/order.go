@@ -16,6 +16,7 @@ type Order struct {
 
 	Optional  bool           `json:"optional,omitempty"`  // see placement.Step
 	Survivors []meta.Replica `json:"survivors,omitempty"` // see placement.Step
+	End       meta.LogEnd    `json:"end,omitzero"`        // see placement.Step
 }
 
 // OrderAnswer is the outcome of an Order, with the state of the group if the node still leads it.

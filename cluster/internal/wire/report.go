@@ -14,7 +14,8 @@ type Report struct {
 	Addr        string              `json:"a"`
 	Memory      int64               `json:"mem,omitempty"`
 	MayLead     bool                `json:"l"`
-	LastResort  bool                `json:"lr,omitempty"` // see watch.Watcher.IsLastResort
+	LastResort  bool                `json:"lr,omitempty"`     // see watch.Watcher.IsLastResort
+	Lapses      int                 `json:"lapses,omitempty"` // see watch.Lapses.Count
 	Groups      []GroupReport       `json:"g"`
 	LogEnds     []LeaderlessReport  `json:"w,omitempty"` // of groups that have no leader here
 	Recoverable []RecoverableReport `json:"r,omitempty"` // what is left here of replicas that are dead

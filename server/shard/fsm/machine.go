@@ -173,8 +173,11 @@ func (m *Machine) finish(e *wire.Entry) {
 	prepare := wire.MustReadEntry(m.prepared)
 	want, _, _ := prepare.Tx()
 	if id, _, d := e.Tx(); id == want {
-		if d.Byte() != 0 {
+		switch d.Byte() {
+		case wire.OutcomeCommitted:
 			m.commitEffects(&prepare)
+		case wire.OutcomeLost:
+			m.evictKeysOf(&prepare, e)
 		}
 		m.prepared = nil
 	}

@@ -18,12 +18,16 @@ type Leaders struct {
 	remote          remoteCalls
 	withoutMajority []atomic.Int32 // by partition, consecutive ticks without a leader or a reachable majority
 	majorityLostAt  []atomic.Int64 // by partition, the first of those ticks, by clock.Steady
+	awaitsCopy      []atomic.Bool  // by partition, whether it is a cache partition whose copies are all unreachable
 }
 
 // NewLeaders returns the leaders of h's partitions.
 func NewLeaders(h *Host, leads func(p int) bool) *Leaders {
 	n := h.Layout().Limit()
-	return &Leaders{Leads: leads, host: h, withoutMajority: make([]atomic.Int32, n), majorityLostAt: make([]atomic.Int64, n)}
+	return &Leaders{
+		Leads: leads, host: h,
+		withoutMajority: make([]atomic.Int32, n), majorityLostAt: make([]atomic.Int64, n), awaitsCopy: make([]atomic.Bool, n),
+	}
 }
 
 // Leader returns the leader of a partition, or "" if none is known.

@@ -13,6 +13,10 @@ import (
 // noMajorityAfter is how many consecutive ticks must find no majority. A single tick could just find a busy node.
 const noMajorityAfter = 3
 
+// cachePatience is how long, in ms, requests wait for a cache partition without a reachable copy. Noticing the fault
+// takes up to a second, so they fail within 2 s.
+const cachePatience = 1000
+
 // FindLeaderless updates the results of LacksMajority and NoMajority. It is called every tick.
 func (l *Leaders) FindLeaderless() {
 	if !l.host.formed.Load() {
@@ -37,8 +41,9 @@ func (l *Leaders) FindLeaderless() {
 				reachable++
 			}
 		}
-		// The metadata group can always revive the cache, if only by emptying it.
-		revivable := reachable > 0 && topo.Arbitrates || topo.Layout().KindOf(p) == layout.Cache
+		inCache := topo.Layout().KindOf(p) == layout.Cache
+		revivable := reachable > 0 && (topo.Arbitrates || inCache)
+		l.awaitsCopy[p].Store(inCache && !revivable && part.Epoch > 0 && reachesMost())
 		if reachable*2 > voters || revivable && reachesMost() {
 			l.withoutMajority[p].Store(0)
 		} else if l.withoutMajority[p].Add(1) == 1 {
@@ -67,8 +72,13 @@ func (l *Leaders) LacksMajority(p int) bool {
 
 // NoMajority reports whether a partition has lacked a majority for so long that requests fail immediately. That takes
 // two timeouts, so that the requests which arrive during the first one can wait for their whole timeout.
+// A cache partition whose copies are unreachable fails sooner, because its clients can treat an error as a miss.
 func (l *Leaders) NoMajority(p int) bool {
-	return l.host.Abandoned() || l.LacksMajority(p) && clock.Steady()-l.majorityLostAt[p].Load() >= 2*l.host.Timeout().Milliseconds()
+	patience := 2 * l.host.Timeout().Milliseconds()
+	if l.awaitsCopy[p].Load() {
+		patience = min(patience, cachePatience)
+	}
+	return l.host.Abandoned() || l.LacksMajority(p) && clock.Steady()-l.majorityLostAt[p].Load() >= patience
 }
 
 // BlameDisks returns the client's error for a request that has failed with err in partition p. It names the disks

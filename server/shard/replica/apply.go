@@ -38,7 +38,9 @@ func (r *Replica) Apply(index, term uint64, raw []byte) {
 	if pr != nil {
 		r.queue.applied(pr)
 		r.revealAfter(pr)
-		completeAll(pr.requests, pr.void)
+		if !r.holdForAnnouncement(pr) {
+			completeAll(pr.requests, pr.void)
+		}
 		r.answerUnchanged(pr.unchanged)
 		r.shared.rounds.Leave(pr.round)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/clock"
-	"github.com/cachedserver/cached/protocol/pack"
 	"github.com/cachedserver/cached/server/shard/host"
 	"github.com/cachedserver/cached/server/shard/wire"
 )
@@ -13,6 +12,7 @@ import (
 // preparedTx is a transaction that is prepared here. The state machine holds its effects.
 type preparedTx struct {
 	id   wire.TxID
+	raw  []byte // its prepare entry
 	keys KeySet // sorted; the keys that its effects may change
 
 	served    []*Request   // guarded by applyMu; this leader's blocking calls that it has served
@@ -30,7 +30,7 @@ type preparedTx struct {
 func (r *Replica) keepPrepared(pr *proposal) {
 	e := wire.MustReadEntry(r.machine.Prepared())
 	id, _, _ := e.Tx()
-	x := &preparedTx{id: id, keys: changedKeys(r.host.Table, &e), since: clock.Steady()}
+	x := &preparedTx{id: id, raw: e.Raw, keys: changedKeys(r.host.Table, &e), since: clock.Steady()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if pr != nil {
@@ -46,7 +46,7 @@ func (r *Replica) keepPrepared(pr *proposal) {
 func (x *preparedTx) finishedBy(e *wire.Entry) (_ *preparedTx, committed bool) {
 	if x != nil && e.Kind == wire.KindFinish {
 		if id, _, d := e.Tx(); id == x.id {
-			return x, d.Byte() != 0
+			return x, d.Byte() == wire.OutcomeCommitted
 		}
 	}
 	return nil, false
@@ -110,6 +110,15 @@ func (r *Replica) endServed(x *preparedTx, err error) {
 // proposeFinish logs the outcome of a prepared transaction.
 func (r *Replica) proposeFinish(x *preparedTx, committed bool) {
 	x.outcome.CompareAndSwap(nil, &committed)
+
+	if committed {
+		r.logOutcome(x, wire.OutcomeCommitted)
+	} else {
+		r.logOutcome(x, wire.OutcomeAborted)
+	}
+}
+
+func (r *Replica) logOutcome(x *preparedTx, outcome byte) {
 	if r.prepared.Load() != x || x.finishing.Swap(true) {
 		return
 	}
@@ -122,7 +131,7 @@ func (r *Replica) proposeFinish(x *preparedTx, committed bool) {
 	pr := r.queue.track(nil)
 	r.mu.Unlock()
 	e := r.head(wire.KindFinish, pr.proposalID)
-	pr.entry = pack.AppendFlag(x.id.Append(e.AppendHead(nil)), committed)
+	pr.entry = append(x.id.Append(e.AppendHead(nil)), outcome)
 	r.propose(pr, func(error) { x.finishing.Store(false) }) // its home is asked again
 }
 

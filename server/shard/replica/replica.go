@@ -16,12 +16,13 @@ import (
 
 // Hooks connect replicas to the rest of the server. See shard.Options. All may be nil.
 type Hooks struct {
-	Publish       func(*command.Event)
-	EventsInDoubt func() // may be nil
-	BeforeCommit  func() // may be nil
-	Led           func(p int, term uint64, leads bool)
-	Busy          func() time.Duration
-	Unwritable    func(p int) bool
+	Publish         func(*command.Event)
+	EventsInDoubt   func() // may be nil
+	BeforeCommit    func() // may be nil
+	Led             func(p int, term uint64, leads bool)
+	Busy            func() time.Duration
+	Unwritable      func(p int) bool
+	AnnounceRecords func(p int, databases []int, committed func()) (known bool)
 }
 
 // Shared holds the services that the replicas of one node have in common.
@@ -66,6 +67,8 @@ type Replica struct {
 	queue     writeQueue
 	admission admission
 	blocked   blockedCalls
+
+	dependents dependents
 
 	prepared   atomic.Pointer[preparedTx] // nil unless the machine has a prepared transaction; changes with applyMu held
 	unprepared atomic.Bool                // a transaction runs here that may wait for other partitions
@@ -129,6 +132,7 @@ func (r *Replica) Tick(now int64) {
 	r.CheckExpiry()
 	r.Duty.trim()
 	r.askOutcome(steady)
+	r.releaseAnnounced()
 	r.admitWaiting() // reads that a transaction interrupted just before a long pause
 	r.refuseWhileBusy()
 	r.failOverdue(steady)

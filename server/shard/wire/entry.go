@@ -21,7 +21,7 @@ import (
 //	digest    (length, node) | number u64
 //	prepare   transaction | term | answers and effects as above
 //	decide    transaction | partitions (count, number*) | answers and effects as above
-//	finish    transaction | committed u8
+//	finish    transaction | outcome u8
 //	mirrors   see package marks
 //	retime    shift in ms (signed varint)
 //	import    attempt | (length, rules) | ledger number | keys; see fsm/movedkeys.go
@@ -59,6 +59,13 @@ const (
 	KindImport                   // stores keys that a pending move takes from another partition
 	KindSettle                   // ends a move, and deletes the keys that belong to another partition
 	KindGuards                   // passes the guards of WATCH to the next leader, and changes no data
+)
+
+// The outcomes in a finish entry.
+const (
+	OutcomeAborted byte = iota
+	OutcomeCommitted
+	OutcomeLost // the home has restarted empty, so the transaction's keys are evicted; since meta.FeatureRelease13
 )
 
 // ErrMalformed is returned for an entry that cannot be decoded.

@@ -1,0 +1,74 @@
+package replicas
+
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/cluster/meta"
+)
+
+// This file does the part of a partition's leader in the restart of other cache partitions. See cluster/CACHE.md.
+
+// dependentMachine is a Machine whose cache partitions depend on each other.
+type dependentMachine interface {
+	// RecordDatabases returns the databases that have had a tag set or counter in partition p.
+	RecordDatabases(p int) []int
+	// CleanUp continues s.Cache.Cleanup in partition p without waiting, and reports whether it is done. If lost is
+	// true, the partition cannot do it and must be reset too.
+	CleanUp(p int, s *meta.State) (done, lost bool)
+}
+
+// tendCache is called every heartbeat.
+func (h *Host) tendCache() {
+	s := h.metadata.Meta()
+	machine, dependent := h.options.Machine.(dependentMachine)
+
+	h.each(func(r *replica) {
+		if !r.cache || !r.group.Readable() {
+			return
+		}
+
+		var databases []int
+		if dependent {
+			databases = machine.RecordDatabases(r.p)
+		}
+		h.AnnounceRecords(r.p, databases, func() {})
+
+		if !slices.Contains(s.Cache.Cleanup.Waiting, r.p) {
+			return
+		}
+		done, lost := true, false
+		if dependent {
+			done, lost = machine.CleanUp(r.p, s)
+		}
+
+		// A command that fails is proposed again with the next heartbeat.
+		switch {
+		case lost:
+			h.metadata.ProposeMeta(meta.Command{Kind: meta.Reset, Cache: true, Partition: r.p, Epoch: r.epoch, At: h.options.Clock.Millis()}, func(error) {})
+		case done && r.group.LeaseHolds(): // otherwise another leader may have prepared a transaction
+			h.metadata.ProposeMeta(meta.Command{Kind: meta.FinishCleanup, Partition: r.p, Attempt: uint64(s.CacheResets)}, func(error) {})
+		}
+	})
+}
+
+// AnnounceRecords reports whether the metadata knows that cache partition p has records in the given databases. If
+// not, it proposes that unless a proposal is in flight, and calls committed if its own proposal succeeds.
+func (h *Host) AnnounceRecords(p int, databases []int, committed func()) (known bool) {
+	s, r := h.metadata.Meta(), h.replicaOf(p)
+	if r == nil || s.Partition(p).Epoch != r.epoch {
+		return false
+	}
+	if s.KnowsRecords(p, databases) {
+		return true
+	}
+
+	if !r.announcing.Swap(true) {
+		h.metadata.ProposeMeta(meta.Command{Kind: meta.NoteRecords, Partition: p, Epoch: r.epoch, Databases: databases}, func(err error) {
+			r.announcing.Store(false)
+			if err == nil {
+				committed()
+			}
+		})
+	}
+	return false
+}
