@@ -24,6 +24,9 @@ func (m *standaloneMode) openLog() {
 	srv.log, srv.notifier = engine.Solo{Engine: srv.engine}, push.NewLocalNotifier(srv.events, srv.tracking, srv.stale)
 	m.clock = newStandaloneClock(srv)
 	srv.heap = goheap.NewStandalone(srv.ks, srv.started)
+	if srv.o.IgnoreHeap {
+		srv.heap.Reset(goheap.Empty{})
+	}
 }
 
 func (m *standaloneMode) openSharedConfig() {

@@ -43,6 +43,10 @@ type Options struct {
 	// Listen replaces the TCP listeners for clients, so that a test can run the node in virtual time.
 	Listen func() net.Listener
 
+	// IgnoreHeap keeps the Go heap from counting against maxmemory. It is for tests whose nodes share a process and
+	// need a predictable amount of memory for data.
+	IgnoreHeap bool
+
 	// AdjustCluster changes the cluster node's options, so that a test can simulate its disk.
 	AdjustCluster func(*cluster.Options)
 }

@@ -39,6 +39,18 @@ type Stats struct {
 	Cycles  int64 // collections that the runtime started by itself
 }
 
+// Empty is a Runtime without a heap. An Account that measures it neither paces nor runs the collector.
+type Empty struct{}
+
+// Read implements Runtime.
+func (Empty) Read() Stats { return Stats{} }
+
+// SetPercent implements Runtime.
+func (Empty) SetPercent(int) {}
+
+// Release implements Runtime.
+func (Empty) Release() time.Duration { return 0 }
+
 // goRuntime is the Runtime of this process.
 type goRuntime []metrics.Sample
 
