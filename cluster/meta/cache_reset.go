@@ -92,7 +92,7 @@ func (s *State) MayFoundCache(expired map[NodeID]uint64) bool {
 // Before FeatureRelease13, the command names no partition and closes all, which then have the same epoch.
 func (s *State) closeCache(c *Command) error {
 	cache := s.CachePartitions()
-	if c.Partition != 0 && s.Partition(c.Partition).Cache {
+	if c.Partition > 0 && s.Partition(c.Partition).Cache {
 		cache = s.Partitions[c.Partition : c.Partition+1]
 	}
 	if len(cache) == 0 || cache[0].Closed() || cache[0].Epoch != c.Epoch {

@@ -12,7 +12,7 @@ import (
 
 func TestNodeIsNotUnreachableForTheTimeBeforeItJoined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := idleController(t, local.Options{})
+		c, _ := leadingController(t)
 		c.LeadershipChanged(true)
 		c.addReport("restarted", &wire.Report{})
 		time.Sleep(time.Hour)
