@@ -106,6 +106,7 @@ type (
 	ZoneStatus       = status.ZoneStatus
 	SplitStatus      = status.SplitStatus
 	CacheStatus      = status.CacheStatus
+	CacheRisk        = status.CacheRisk
 	ColocationStatus = status.ColocationStatus
 )
 

@@ -339,3 +339,27 @@ func TestIdleCacheWritesNoMetadata(t *testing.T) {
 		}
 	})
 }
+
+func TestFiguresCountCachePartitionsWithOneCopy(t *testing.T) {
+	for name, test := range map[string]struct {
+		nodes          string
+		replicas, want int
+	}{"a single node": {"a", 3, 0}, "one replica": {"abc", 1, 0}, "a crash": {"abc", 3, 1}} {
+		t.Run(name, func(t *testing.T) {
+			withCacheCluster(t, test.nodes, func(o *cluster.Options) { o.Replicas = test.replicas }, func(c *cacheCluster) {
+				holders := c.holders(cachePartition)
+				if got := holders[0].Figures().CacheOneCopy; got != 0 {
+					c.Errorf("got %d in a healthy cluster", got)
+				}
+
+				for _, follower := range holders[1:] {
+					c.crash(follower)
+				}
+				time.Sleep(3 * time.Second) // after the fencing, and before the rebuild
+				if got := holders[0].Figures().CacheOneCopy; got != test.want {
+					c.Errorf("got %d, want %d", got, test.want)
+				}
+			})
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"time"
 
 	"github.com/cachedserver/cached/cluster/bus"
@@ -25,7 +26,8 @@ type Figures struct {
 	MetaLeader         bool // there is one
 	Lost               int  // partitions recreated, empty, in the cluster's life
 	Resets             int  // how many of those were reset by partition-loss-policy
-	CacheResets        int  // how often the cache was emptied after a failure
+	CacheResets        int  // how often cache partitions restarted empty after a failure
+	CacheOneCopy       int  // cache partitions with one replica that should have two
 	LogBytes, LogBound int64
 	ClockOff           time.Duration
 	Clock              clock.Condition
@@ -63,6 +65,7 @@ func (n *Node) Figures() Figures {
 		}
 	}
 	f.copies(s, n.me.Node)
+	f.CacheOneCopy = cachePartitionsWithOneCopy(s)
 	t := n.replicas.Totals()
 	f.Replicas, f.Led, f.Lag, f.Behind = t.Replicas, t.Led, t.Lag, t.Behind
 	return f
@@ -101,4 +104,19 @@ func (f *Figures) copies(s *meta.State, self NodeID) {
 			f.Fewest = votes
 		}
 	}
+}
+
+// cachePartitionsWithOneCopy returns Figures.CacheOneCopy. It is 0 if the cache is unused or cannot have two replicas.
+func cachePartitionsWithOneCopy(s *meta.State) (count int) {
+	members := slices.DeleteFunc(s.NodeIDs(), func(id NodeID) bool { return s.Nodes[id].State == meta.Removed })
+	if len(members) < 2 || s.Replicas < 2 || len(s.Cache.Databases) == 0 {
+		return 0
+	}
+
+	for _, part := range s.CachePartitions() {
+		if len(quorum.Holders(s, part)) == 1 {
+			count++
+		}
+	}
+	return count
 }

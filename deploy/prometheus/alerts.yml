@@ -128,6 +128,25 @@ groups:
           remedy: "Start the stopped nodes or add new ones. If a node is permanently lost, run `cached remove NODE --dead` to recreate its replicas on other nodes."
           runbook_url: https://github.com/cachedserver/cached/blob/main/docs/operate/deployment.md#drain-remove-replace
 
+      - alert: CachedCacheHasOneCopy
+        expr: cached_cache_partitions_one_copy > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} cache partitions have only one replica according to {{ $labels.instance }}; another failure could empty them"
+          remedy: "Run `cached status` to see how much of the cache is at risk. Start the stopped nodes, or wait for the resync. Do not restart a running node, because its memory may hold the last copy of some keys."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/start/concepts.md#durable-data-and-the-cache
+
+      - alert: CachedCacheRestartedEmpty
+        expr: increase(cached_cache_resets_total[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Cache partitions lost their replicas and restarted empty according to {{ $labels.instance }}"
+          remedy: "Watch the load on your database while the application refills the cache. Run `cached events` to find the nodes that failed."
+          runbook_url: https://github.com/cachedserver/cached/blob/main/docs/start/concepts.md#durable-data-and-the-cache
+
       - alert: CachedPartitionsAwaitingCopy
         expr: cached_cluster_partitions_awaiting_copy > 0
         for: 1m

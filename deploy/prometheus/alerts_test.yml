@@ -153,6 +153,46 @@ tests:
 
   - interval: 10s
     input_series:
+      - series: cached_cache_partitions_one_copy{instance="bad"}
+        values: "0 5x20 2x20"
+      - series: cached_cache_partitions_one_copy{instance="good"}
+        values: "0 5x25 0x15"
+    alert_rule_test:
+      - alertname: CachedCacheHasOneCopy
+        eval_time: 5m
+      - alertname: CachedCacheHasOneCopy
+        eval_time: 5m20s
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "2 cache partitions have only one replica according to bad; another failure could empty them"
+              remedy: "Run `cached status` to see how much of the cache is at risk. Start the stopped nodes, or wait for the resync. Do not restart a running node, because its memory may hold the last copy of some keys."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/start/concepts.md#durable-data-and-the-cache
+
+  - interval: 10s
+    input_series:
+      - series: cached_cache_resets_total{instance="bad"}
+        values: "1x3 2x20"
+      - series: cached_cache_resets_total{instance="good"}
+        values: "2x20"
+    alert_rule_test:
+      - alertname: CachedCacheRestartedEmpty
+        eval_time: 20s
+      - alertname: CachedCacheRestartedEmpty
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              instance: bad
+            exp_annotations:
+              summary: "Cache partitions lost their replicas and restarted empty according to bad"
+              remedy: "Watch the load on your database while the application refills the cache. Run `cached events` to find the nodes that failed."
+              runbook_url: https://github.com/cachedserver/cached/blob/main/docs/start/concepts.md#durable-data-and-the-cache
+
+  - interval: 10s
+    input_series:
       - series: cached_cluster_partitions_lost_total{instance="bad"}
         values: "1x3 4x20"
       - series: cached_cluster_partitions_lost_total{instance="good"}

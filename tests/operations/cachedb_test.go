@@ -119,6 +119,7 @@ func TestToolsDescribeTheCache(t *testing.T) {
 	}))
 	for _, n := range c.Nodes() { // one of them has no cache replica
 		expectOutput(t, n, "status", "cache       database 1: 1 partition, 2 replicas, no disk; ", " in 3 keys\n", " in 1 keys outside the cache")
+		expectOutput(t, n, "status", "cache risk  two node failures together could lose 100 % of the cache\n")
 		if n.Logged("limits its data") {
 			t.Errorf("%s warns of its disk", n.ID)
 		}
@@ -158,7 +159,7 @@ func TestToolsDescribeTheCache(t *testing.T) {
 		t.Errorf("cached events:\n%s", events)
 	}
 	_, metrics := survivor.Get("/metrics")
-	for _, want := range []string{"\ncached_cache_resets_total 1\n", "\ncached_cluster_partitions_lost_total 0\n"} {
+	for _, want := range []string{"\ncached_cache_resets_total 1\n", "\ncached_cache_partitions_one_copy 0\n", "\ncached_cluster_partitions_lost_total 0\n"} {
 		if !strings.Contains(metrics, want) {
 			t.Errorf("the metrics lack %q", want)
 		}

@@ -2,7 +2,10 @@ package status
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
+	"github.com/cachedserver/cached/cluster/internal/quorum"
 	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/cluster/placement"
 	"github.com/cachedserver/cached/internal/layout"
@@ -17,9 +20,16 @@ type CacheStatus struct {
 	Healthy   int         `json:"healthy"`
 	Data      *DataStatus `json:"data,omitempty"`     // nil if no partition has a leader
 	Capacity  int64       `json:"capacity,omitempty"` // the bytes that fit beside the present durable data; 0 if unknown
-	Resets    int         `json:"resets"`             // how often the cache was emptied after a failure
+	Resets    int         `json:"resets"`             // how often cache partitions restarted empty after a failure
+	Risk      CacheRisk   `json:"risk"`
 
 	Split *SplitStatus `json:"split,omitempty"` // nil if the cache is fixed to one partition
+}
+
+// CacheRisk is the largest part of the cache that a second failure could lose.
+type CacheRisk struct {
+	Failures int     `json:"node_failures"` // 1 if a node is down or a partition has one replica, and otherwise 2
+	Share    float64 `json:"share"`         // of the cache partitions, which that many further failures could empty
 }
 
 // cache returns nil if there are no cache partitions. The caller adds the partitions to the result.
@@ -30,7 +40,37 @@ func (g *View) cache() *CacheStatus {
 	only, _ := g.state.Only(layout.Cache)
 	c := &CacheStatus{Databases: append([]int{}, g.state.Cache.Databases...), Count: len(only.Partitions), Copies: only.Replicas, Resets: g.state.CacheResets}
 	c.Capacity = g.cacheCapacity(placement.Current(only))
+	c.Risk = g.cacheRisk()
 	return c
+}
+
+func (g *View) cacheRisk() CacheRisk {
+	parts, risk := g.state.CachePartitions(), CacheRisk{Failures: 2}
+	holders := make([][]meta.NodeID, len(parts))
+	for i, part := range parts {
+		holders[i] = slices.DeleteFunc(quorum.Holders(g.state, part), g.unreachable)
+	}
+
+	nodeDown := slices.ContainsFunc(g.state.NodeIDs(), func(id meta.NodeID) bool { return g.unreachable(id) && g.state.Nodes[id].State != meta.Removed })
+	if nodeDown || slices.ContainsFunc(holders, func(nodes []meta.NodeID) bool { return len(nodes) < 2 }) {
+		risk.Failures = 1
+	}
+
+	// Partitions are lost together if the same nodes hold them.
+	shares := map[string]float64{}
+	for _, nodes := range holders {
+		if len(nodes) == risk.Failures {
+			key := strings.Join(nodes, " ")
+			shares[key] += 1 / float64(len(parts))
+			risk.Share = max(risk.Share, shares[key])
+		}
+	}
+	return risk
+}
+
+func (g *View) unreachable(id meta.NodeID) bool {
+	_, answers := g.accounts[id]
+	return !answers
 }
 
 // cacheCapacity returns CacheStatus.Capacity for a placement of the cache partitions.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -217,6 +218,15 @@ func writeCacheStatus(w io.Writer, c *cluster.CacheStatus) {
 		fmt.Fprintf(w, "; %s in %d keys", size(d.Bytes.Total), d.Keys.Total)
 	}
 	fmt.Fprintln(w)
+
+	// Nodes of earlier releases report no risk.
+	if r := c.Risk; r.Failures > 0 {
+		cause := "the next node failure"
+		if r.Failures > 1 {
+			cause = "two node failures together"
+		}
+		fmt.Fprintf(w, "cache risk  %s could lose %.0f %% of the cache\n", cause, math.Ceil(100*r.Share))
+	}
 }
 
 // writeCacheSummary writes the hit ratio and the distribution of data.

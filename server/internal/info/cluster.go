@@ -36,6 +36,7 @@ func (c *Cluster) writeNode(f *fields) {
 		"cached_cluster_partitions_reset_total", n.Resets,
 		"cached_cluster_replicas_differed_total", c.Divergences,
 		"cached_cluster_copies_wanted", n.Wanted, "cached_cluster_copies_fewest", n.Fewest,
+		"cached_cache_partitions_one_copy", n.CacheOneCopy,
 		"cached_cluster_partitions_led", n.Led, "cached_cluster_replicas", n.Replicas, "cached_cluster_replicas_filling", n.Filling,
 		"cached_cluster_followers_behind", n.Behind, "cached_cluster_follower_lag_entries", n.Lag,
 		"cached_cluster_elections_won_total", n.Elections,
