@@ -14,12 +14,19 @@ type Explanation struct {
 	Value  *KeyValue   `json:"value,omitempty"`  // nil if the key is missing
 	Record *KeyRecords `json:"record,omitempty"` // nil if the key exists or removals are not recorded
 	Mirror *KeyMirror  `json:"mirror,omitempty"` // nil unless another cluster made the last change
+	Reset  *CacheReset `json:"reset,omitempty"`  // nil unless a reset may have removed the key
 
 	OtherDBs []int `json:"other_dbs,omitempty"` // that have a key of this name, if this one is missing
 
 	Facts    []Fact   `json:"facts"`    // the fields above as text
 	Warnings []string `json:"warnings"` // reasons why the explanation may be incomplete
 	Withheld []string `json:"withheld"` // commands that the user may not run
+}
+
+// CacheReset is the restart of a cache partition without its keys.
+type CacheReset struct {
+	Partition int   `json:"partition"` // the key's own, unless the key's last removal is a cutoff
+	Time      int64 `json:"time"`
 }
 
 // KeyMirror is a change that came from another cluster.

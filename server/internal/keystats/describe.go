@@ -16,6 +16,7 @@ func describe(x *activity.Explanation, protected bool) (facts []activity.Fact) {
 	add := func(name, format string, args ...any) {
 		facts = append(facts, activity.Fact{Name: name, Text: fmt.Sprintf(format, args...)})
 	}
+	when := func(ms int64) string { return fmt.Sprintf("%s (%v ago)", timestamp(ms), between(ms, x.Time)) }
 	add("key", `"%s" in database %d`, x.Key, x.DB)
 	switch x.State {
 	case unknown:
@@ -39,10 +40,14 @@ func describe(x *activity.Explanation, protected bool) (facts []activity.Fact) {
 			add("TTL", "%v, until %s", between(x.Time, v.ExpiresAt), timestamp(v.ExpiresAt))
 		}
 		add("evictable", "%s", evictability(x, protected))
+	case x.Reset != nil && (r == nil || r.Last == nil || r.Last.Time < x.Reset.Time):
+		add("cause", "cache partition %d was reset at %s, because it lost its replicas; that removed the key if it existed then", x.Reset.Partition, when(x.Reset.Time))
+		if r != nil {
+			add("records", "go back to %s", when(r.Since))
+		}
 	case r == nil:
 		add("cause", "unknown, because removal-records is off or maxmemory is too small for any records")
 	default:
-		when := func(ms int64) string { return fmt.Sprintf("%s (%v ago)", timestamp(ms), between(ms, x.Time)) }
 		switch {
 		case r.Database != nil && (r.Last != nil || r.Database.Time >= r.Since):
 			add("cause", "the database was %s at %s; that removed the key if it existed then", r.Database.Cause, when(r.Database.Time))
@@ -51,6 +56,9 @@ func describe(x *activity.Explanation, protected bool) (facts []activity.Fact) {
 			}
 		case r.Last != nil:
 			add("cause", "%s at %s", causeText(r.Last), when(r.Last.Time))
+			if x.Reset != nil {
+				add("earlier", "cache partition %d, which may have held that tag set or counter, was reset at %s", x.Reset.Partition, when(x.Reset.Time))
+			}
 		default:
 			add("cause", "no record: the key never existed, or was removed before the records begin")
 			if r.Database != nil { // the key may have been recreated and removed since

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/retention"
 	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/internal/membership"
@@ -140,6 +141,37 @@ func TestExplainNamesWhatProtectsAKey(t *testing.T) {
 
 	f.ks.SetMaxMemory(0)
 	f.expect("text", "no, because there is no memory limit")
+}
+
+func TestExplainNamesACacheReset(t *testing.T) {
+	const resetAt, reset, intact, closed = 3_600_000, 1, 2, 3
+	founders := make([]meta.Replica, 1)
+	s := &meta.State{Cache: meta.Cache{First: 1}, Partitions: []*meta.Partition{
+		{}, {Cache: true, Founders: founders, ResetAt: resetAt}, {Cache: true, Founders: founders}, {Cache: true, ResetAt: 1000},
+	}}
+	removed := func(r activity.Removal) *activity.KeyRecords { return &activity.KeyRecords{Last: &r} }
+
+	for _, c := range []struct {
+		partition int
+		state     string
+		record    *activity.KeyRecords
+		want      string // empty if no reset may be named
+	}{
+		{reset, missing, &activity.KeyRecords{}, "cause cache partition 1 was reset at 1970-01-01 01:00:00 UTC"},
+		{reset, missing, nil, "cause cache partition 1 was reset"},
+		{reset, missing, removed(activity.Removal{Cause: "deleted", Time: resetAt + 1}), ""},
+		{reset, unknown, nil, ""},
+		{closed, unknown, nil, "missing} {cause cache partition 3 was reset"},
+		{intact, missing, &activity.KeyRecords{}, ""},
+		{intact, missing, removed(activity.Removal{Cutoff: true, Time: resetAt + 5000}), "earlier cache partition 1, which may have held"},
+		{intact, missing, removed(activity.Removal{Cutoff: true, Time: 2 * resetAt}), ""},
+	} {
+		x := &activity.Explanation{State: c.state, Record: c.record}
+		noteReset(x, s, c.partition)
+		if got := fmt.Sprint(describe(x, false)); !strings.Contains(got, c.want) || strings.Contains(got, "reset") != (c.want != "") {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
 }
 
 func TestExplainDoesNotClaimThatAFlushedKeyExisted(t *testing.T) {
