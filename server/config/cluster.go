@@ -64,7 +64,7 @@ func clusterSettings() []Setting {
 		{Name: "drain-timeout", Kind: Seconds(0, maxInt), Default: "30s", Ours: true,
 			Doc: "Timeout for a graceful shutdown. During shutdown, the node sends its pending replies. A cluster node also waits until it can exit without causing any partition to lose its quorum. The timeout starts again whenever a resync makes progress. With 0, the node does not wait. If the node is still running 20 seconds after the timeout expires, it exits with code 1."},
 		{Name: "drain-keep-quorum", Kind: Bool(), Default: "no", Fixed: true, Ours: true,
-			Doc: "Keeps a stopping node running for as long as a quorum depends on it, even if no resync makes progress. Use it with a supervisor that restarts nodes while others are down, as Kubernetes does. The node still exits when all other nodes are down or stopping, after a second signal, or with \"drain-timeout 0\"."},
+			Doc: "Keeps a stopping node running for as long as a quorum or the only replica of a cache partition depends on it, even if no resync makes progress. Use it with a supervisor that restarts nodes while others are down, as Kubernetes does. The node still exits when all other nodes are down or stopping, after a second signal, or with \"drain-timeout 0\"."},
 	}
 }
 

@@ -155,9 +155,10 @@ func TestToolsDescribeTheCache(t *testing.T) {
 		noError(t, n.Start())
 	}
 	noError(t, c.AwaitHealthy(testcluster.Timeout))
-	if events := awaitEvent(t, survivor, "the cache restarted empty"); strings.Contains(events, "keys are lost") || strings.Contains(events, "split") {
+	if events := awaitEvent(t, survivor, "a cache partition restarted empty"); strings.Contains(events, "keys are lost") || strings.Contains(events, "split") {
 		t.Errorf("cached events:\n%s", events)
 	}
+	expectOutput(t, survivor, "explain --db 1 page:"+cachedText+":1", "cache partition 16 was reset at ")
 	_, metrics := survivor.Get("/metrics")
 	for _, want := range []string{"\ncached_cache_resets_total 1\n", "\ncached_cache_partitions_one_copy 0\n", "\ncached_cluster_partitions_lost_total 0\n"} {
 		if !strings.Contains(metrics, want) {

@@ -218,7 +218,7 @@ func (g *View) replica(r *meta.Replica, st *PartitionStatus, others []PeerAccoun
 
 // move tells of a copy that is on its way.
 func (g *View) move(part *meta.Partition, r *meta.Replica, st *PartitionStatus, now ReplicaStatus) {
-	if (r.Role != meta.Learner && r.Role != meta.Promoting) || now.Dead {
+	if (r.Role != meta.Learner && r.Role != meta.Promoting) || now.Dead || r.Kept && g.unreachable(r.Node) {
 		return
 	}
 	m := Move{Partition: st.ID, To: r.Node, Leader: st.Leader, Sent: now.Filled, About: st.Bytes, Lag: now.Lag}

@@ -30,6 +30,9 @@ type CacheStatus struct {
 type CacheRisk struct {
 	Failures int     `json:"node_failures"` // 1 if a node is down or a partition has one replica, and otherwise 2
 	Share    float64 `json:"share"`         // of the cache partitions, which that many further failures could empty
+
+	// Databases could lose all of their values, because a partition at risk may have their tag sets or counters.
+	Databases []int `json:"databases,omitempty"`
 }
 
 // cache returns nil if there are no cache partitions. The caller adds the partitions to the result.
@@ -58,13 +61,22 @@ func (g *View) cacheRisk() CacheRisk {
 
 	// Partitions are lost together if the same nodes hold them.
 	shares := map[string]float64{}
-	for _, nodes := range holders {
-		if len(nodes) == risk.Failures {
-			key := strings.Join(nodes, " ")
-			shares[key] += 1 / float64(len(parts))
-			risk.Share = max(risk.Share, shares[key])
+	for i, nodes := range holders {
+		if len(nodes) != risk.Failures {
+			continue
+		}
+		key := strings.Join(nodes, " ")
+		shares[key] += 1 / float64(len(parts))
+		risk.Share = max(risk.Share, shares[key])
+
+		for _, db := range g.state.Cache.Databases {
+			mayHaveRecords := !parts[i].RecordsKnown || slices.Contains(parts[i].RecordDatabases, db)
+			if mayHaveRecords && !slices.Contains(risk.Databases, db) {
+				risk.Databases = append(risk.Databases, db)
+			}
 		}
 	}
+	slices.Sort(risk.Databases)
 	return risk
 }
 
@@ -102,9 +114,10 @@ func (g *View) judgeCache() {
 		}
 	}
 
+	const wait = "wait; a partition fails over within seconds, or restarts empty if its replicas are lost or stay unreachable for 30 s. " + keepRunning
 	switch {
 	case c.Led < c.Count:
-		g.problem(true, cmp.Or(g.clockRemedy(), g.waitUnlessBlocked("wait a few seconds; the cache fails over or restarts empty by itself")),
+		g.problem(true, cmp.Or(g.clockRemedy(), g.waitUnlessBlocked(wait)),
 			"%d of %d cache partitions have no leader: reads and writes of their keys fail with CLUSTERDOWN", c.Count-c.Led, c.Count)
 	case short > 0 && len(g.silent(active)) == 0:
 		g.problem(false, g.resyncRemedy(), "%d of %d cache partitions have fewer than %d caught-up replicas", short, c.Count, c.Copies)

@@ -225,7 +225,11 @@ func writeCacheStatus(w io.Writer, c *cluster.CacheStatus) {
 		if r.Failures > 1 {
 			cause = "two node failures together"
 		}
-		fmt.Fprintf(w, "cache risk  %s could lose %.0f %% of the cache\n", cause, math.Ceil(100*r.Share))
+		fmt.Fprintf(w, "cache risk  %s could lose %.0f %% of the cache", cause, math.Ceil(100*r.Share))
+		if r.Share < 1 && len(r.Databases) > 0 {
+			fmt.Fprintf(w, ", and all values in %s", retention.NameDatabases(r.Databases))
+		}
+		fmt.Fprintln(w)
 	}
 }
 

@@ -64,7 +64,7 @@ func (w *evictionWatch) check() error {
 		}
 		resets := stats.int("cached_cache_resets_total")
 		if n.evicted >= 0 && resets > n.resets && !w.ignoreResets {
-			return permanent("the target's cache restarted empty after a failure. Run the command again with --flush-target")
+			return permanent("a partition of the target's cache restarted empty after a failure. Run the command again with --flush-target")
 		}
 		n.evicted, n.resets = evicted, max(resets, n.resets) // both are lower after a restart
 	}

@@ -84,11 +84,11 @@ func (r *Recorder) noteEvictions(now *counters) {
 	}
 }
 
-// noteCacheResets records that the cache was emptied, which is an eviction and not a loss. Until the node has been
+// noteCacheResets records that a cache partition was emptied, which is an eviction and not a loss. Until the node has been
 // ready once, it may be replaying old metadata.
 func (r *Recorder) noteCacheResets(at time.Time, resets int) {
 	if r.wasReady && resets > r.cacheResets {
-		r.events.Record(at, report(activity.KindEviction, "the cache restarted empty after a failure"))
+		r.events.Record(at, report(activity.KindEviction, "a cache partition restarted empty after a failure"))
 	}
 	r.cacheResets = resets
 }

@@ -129,5 +129,5 @@ func TestCacheResetsAreRecordedOnceTheNodeHasBeenReady(t *testing.T) {
 	r.noteCacheResets(at, 2) // replayed from old metadata
 	r.noteReadiness(at, nil)
 	r.noteCacheResets(at.Add(time.Second), 3)
-	expectTexts(t, &r.events, "this node is ready", "the cache restarted empty after a failure")
+	expectTexts(t, &r.events, "this node is ready", "a cache partition restarted empty after a failure")
 }
