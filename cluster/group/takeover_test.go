@@ -62,3 +62,40 @@ func TestTakeOverNeedsTheBestLogOfTheSurvivors(t *testing.T) {
 		}
 	})
 }
+
+func TestKeptReplicaCatchesUpAndIgnoresALateTakeOver(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		all := l.found("a", "b")
+		fenced := l.leader(all)
+		rest := others(all, fenced)
+		survivor := rest[0]
+		l.must(all, op{Kind: "set", Key: "w0", Value: "x"})
+		l.sim.Partition([]string{"a"}, []string{"b"})
+		time.Sleep(3 * time.Second)
+
+		term, index := survivor.End()
+		takeOver := func() (bool, error) {
+			return survivor.TakeOverAndKeep(t.Context(), fenced.id, []group.ServerID{survivor.id}, term, index)
+		}
+		if demoted, err := takeOver(); !demoted || err != nil {
+			t.Fatalf("TakeOverAndKeep = %v, %v", demoted, err)
+		}
+		l.must(rest, op{Kind: "set", Key: "w1", Value: "x"})
+		if s, kept := survivor.Configuration().Find(fenced.id); !kept || s.Voter {
+			t.Fatalf("the fenced replica is no learner in %+v", survivor.Configuration())
+		}
+
+		l.sim.HealAll()
+		l.eventually("the kept replica has caught up", 10*time.Second, func() bool { return fenced.hasAll(2) })
+		l.eventually("it votes again", 10*time.Second, func() bool {
+			_, err := survivor.Promote(t.Context(), fenced.id, survivor.Configuration().Index)
+			return err == nil
+		})
+
+		leads := survivor.Leads()
+		demoted, err := takeOver()
+		if s, _ := survivor.Configuration().Find(fenced.id); demoted || err == nil || !s.Voter || survivor.Leads() != leads {
+			t.Errorf("a late TakeOverAndKeep = %v, %v, and leaves %+v", demoted, err, survivor.Configuration())
+		}
+	})
+}

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 )
@@ -62,5 +63,65 @@ func TestCacheIsFoundedOnlyAfterEveryOldLeaseHasEnded(t *testing.T) {
 	}
 	if s.CacheResets != 1 || s.Resets != 0 || len(s.Lost) != 0 || s.Partitions[0].Epoch != 1 {
 		t.Errorf("%d cache resets, %d durable resets and the losses %v", s.CacheResets, s.Resets, s.Lost)
+	}
+}
+
+func TestCachePartitionRestartsAloneAfterTheCleanup(t *testing.T) {
+	s := New()
+	expect := func(want error, c Command) {
+		t.Helper()
+		next, err := Apply(s, c)
+		if s = next; !errors.Is(err, want) {
+			t.Fatalf("%+v: got %v, want %v", c, err, want)
+		}
+	}
+	confirm := func() {
+		t.Helper()
+		expect(nil, Command{Kind: RenewLease, Cache: true, ID: "a", Generation: 1, Period: time.Second, Epoch: uint64(s.CacheResets)})
+	}
+	found := func(attempt uint64) Command {
+		return Command{Kind: Recreate, Cache: true, Attempt: attempt, Epoch: s.Partitions[1].Epoch, Table: [][]NodeID{{"a"}, {"a"}, {"a"}}}
+	}
+
+	expect(nil, Command{Kind: Born, Birth: &Birth{ClusterID: "c", Partitions: 1, Replicas: 1, CacheDatabases: []int{1, 2, 3}}})
+	s.Partitions = append(s.Partitions, &Partition{Cache: true}, &Partition{Cache: true})
+	expect(nil, Command{Kind: Join, Node: &Node{ID: "a", Incarnation: 1, Lineage: 1, Version: FeatureRelease13}})
+	confirm()
+	expect(nil, Command{Kind: CreatePartitions, Table: [][]NodeID{{"a"}, {"a"}, {"a"}, {"a"}}})
+	expect(nil, Command{Kind: NoteRecords, Partition: 1, Epoch: 1, Databases: []int{2}})
+	if !s.KnowsRecords(1, []int{2}) || s.KnowsRecords(1, []int{2, 3}) || s.KnowsRecords(2, nil) {
+		t.Errorf("the metadata knows the records %+v and %+v", s.Partitions[1], s.Partitions[2])
+	}
+
+	// The cleanup waits for the old replicas, and covers only the databases with records.
+	expect(nil, Command{Kind: Reset, Cache: true, Partition: 1, Epoch: 1})
+	expect(ErrStale, Command{Kind: NoteRecords, Partition: 1, Epoch: 1, Databases: []int{3}})
+	expect(ErrStale, Command{Kind: BeginCleanup, Attempt: 1})
+	confirm()
+	expect(ErrStale, found(1))
+	expect(nil, Command{Kind: BeginCleanup, Attempt: 1})
+	expect(nil, Command{Kind: FinishCleanup, Attempt: 1, Partition: 3})
+	expect(ErrStale, found(1))
+	if x := s.Cache.Cleanup; !slices.Equal(x.Databases, []int{2}) || !slices.Equal(x.Waiting, []int{2}) {
+		t.Errorf("the cleanup is %+v", x)
+	}
+
+	// A second loss starts it over. That partition has not announced its records, so any database may have had some.
+	expect(nil, Command{Kind: Reset, Cache: true, Partition: 2, Epoch: 1})
+	confirm()
+	expect(nil, Command{Kind: BeginCleanup, Attempt: 2})
+	expect(ErrStale, Command{Kind: FinishCleanup, Attempt: 1, Partition: 3})
+	expect(ErrStale, found(2))
+	if x := s.Cache.Cleanup; !slices.Equal(x.Databases, []int{1, 2, 3}) {
+		t.Errorf("the second cleanup is %+v", x)
+	}
+
+	expect(nil, Command{Kind: FinishCleanup, Attempt: 2, Partition: 3})
+	expect(ErrStale, found(1))
+	expect(nil, found(2))
+	for i, want := range []uint64{2, 2, 1} {
+		if part := s.CachePartitions()[i]; part.Epoch != want || part.Closed() {
+			t.Errorf("cache partition %d is %+v, want epoch %d", i, part, want)
+		}
 	}
 }

@@ -75,3 +75,30 @@ func TestFencedReplicaNeverContinuesInTheSameEpoch(t *testing.T) {
 		t.Error("the fenced replica became the survivor")
 	}
 }
+
+func TestOnlyAKeptReplicaEndsItsFenceAsALearner(t *testing.T) {
+	for _, keep := range []bool{false, true} {
+		fence := fenceA
+		fence.Demote = keep
+		s, err := Apply(stateWithRoles(2, Voter, Voter), fence)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		setRole := Command{Kind: SetRole, ID: "a", Generation: 1, Role: Learner}
+		if s, err = Apply(s, setRole); (err == nil) != keep {
+			t.Fatalf("keep %t: the demotion returns %v", keep, err)
+		}
+		if !keep {
+			continue
+		}
+		if p := s.Partitions[0]; p.Fenced != 0 || !p.Replicas[0].Kept {
+			t.Errorf("after the demotion: %+v", p)
+		}
+
+		setRole.Role = Promoting
+		if s, err = Apply(s, setRole); err != nil || s.Partitions[0].Replicas[0].Kept {
+			t.Errorf("the promotion returns %v, and leaves %+v", err, s.Partitions[0])
+		}
+	}
+}

@@ -22,6 +22,43 @@ func TestFullStopPostponesFencingUntilDeadAfter(t *testing.T) {
 	}
 }
 
+func TestFenceFollowsTheSymptoms(t *testing.T) {
+	well, stuttering := Health{Alive: true, MayLead: true, Heard: true}, Health{Alive: true, MayLead: true, Heard: true, Lapses: 2}
+	for name, x := range map[string]struct {
+		a, b       Health
+		unwell     NodeID
+		sinceLapse time.Duration
+		want       NodeID
+	}{
+		"the first replica stutters":           {a: stuttering, b: well, want: "a"},
+		"the second replica stutters":          {a: well, b: stuttering, want: "b"},
+		"the second replica is unreachable":    {a: stuttering, b: Health{Alive: true, MayLead: true}, want: "b"},
+		"the controller is unwell":             {a: well, b: stuttering, unwell: "c"},
+		"the controller's replica stutters":    {a: well, b: stuttering, unwell: "b", want: "b"},
+		"all nodes have had the same lapses":   {a: stuttering, b: stuttering, unwell: "b"},
+		"the controller has just been cut off": {a: well, b: stuttering, sinceLapse: time.Second},
+	} {
+		var stalled []Stalled
+		for i, id := range []NodeID{"a", "b"} {
+			stalled = append(stalled, Stalled{meta.LogEnd{Node: id, Generation: uint64(i + 1), Voters: []uint64{1, 2}, Term: 2, Index: 9}, 3 * time.Second})
+		}
+		seen := &Observations{
+			Nodes: map[NodeID]Health{"a": x.a, "b": x.b}, Stalled: map[int][]Stalled{0: stalled}, FenceAfter: time.Second,
+			Unwell: x.unwell, SinceLapse: x.sinceLapse,
+		}
+
+		var fenced NodeID
+		for _, step := range Plan(stateWithRoles(2, meta.Voter, meta.Voter), seen) {
+			if step.Command.Kind == meta.FenceReplica {
+				fenced = step.Command.ID
+			}
+		}
+		if fenced != x.want {
+			t.Errorf("%s: %q is fenced, want %q", name, fenced, x.want)
+		}
+	}
+}
+
 // stateWithRoles returns a cluster of the nodes a to d. Its one partition has replicas with the given
 // roles on the first nodes, and their generations start at 1.
 func stateWithRoles(replicas int, roles ...meta.Role) *meta.State {
