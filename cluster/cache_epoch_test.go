@@ -25,29 +25,37 @@ func (c *cacheCluster) split() {
 	}
 }
 
-func TestSplitCacheIsEmptiedAsAWhole(t *testing.T) {
+// lostWith returns the cache partitions that have replicas only on the given nodes.
+func (c *cacheCluster) lostWith(nodes ...*nodetest.Peer) (lost []int) {
+	for p := range c.nodes[0].Meta().Layout().Cache().All() {
+		if !slices.ContainsFunc(c.holders(p), func(n *nodetest.Peer) bool { return !slices.Contains(nodes, n) }) {
+			lost = append(lost, p)
+		}
+	}
+	return lost
+}
+
+// expectOnlyLost checks that the given cache partitions have restarted empty, and that all others have their page.
+func (c *cacheCluster) expectOnlyLost(lost []int) {
+	c.Helper()
+	for p := range c.nodes[0].Meta().Layout().Cache().All() {
+		if pages := nodetest.Read(c.T, c.nodes, p, "page"); (pages == 0) != slices.Contains(lost, p) {
+			c.Errorf("partition %d has %d pages; the partitions %v have lost their replicas", p, pages, lost)
+		}
+	}
+}
+
+func TestSplitCacheEmptiesOnlyTheLostPartitions(t *testing.T) {
 	withCacheCluster(t, "abcde", nil, func(c *cacheCluster) {
 		c.split()
 		everyone, voters := c.nodes, c.holders(cachePartition)
+		lost := c.lostWith(voters...)
 		c.omit(voters...)
 		c.net.Partition([]string{voters[0].ID(), voters[1].ID()}, []string{c.nodes[0].ID(), c.nodes[1].ID(), c.nodes[2].ID()})
 
-		// One node is slow to drop its keys, but the others would be ready.
-		slow := make(chan struct{})
-		c.nodes[0].Toy.DelayDrops(slow)
-		nodetest.Eventually(c.T, time.Minute, "the cache is closed", func() string {
-			if !c.nodes[1].Meta().CacheClosed() {
-				return "it has replicas"
-			}
-			return ""
-		})
-		time.Sleep(2 * time.Second)
-		if !c.nodes[1].Meta().CacheClosed() {
-			c.Error("the cache was founded before all nodes had dropped their keys")
-		}
-		close(slow)
 		c.expectNoOldReplica(everyone, voters[0].Epoch(cachePartition))
-		c.expect(0, 1)
+		c.expectOnlyLost(lost)
+		c.expect(0, len(lost))
 	})
 }
 

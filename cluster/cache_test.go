@@ -32,7 +32,13 @@ type cacheCluster struct {
 
 func startCacheCluster(t *testing.T, net *sim.Sim, ids string, configure func(*cluster.Options)) *cacheCluster {
 	c := &cacheCluster{T: t, net: net}
-	replicas := 3
+	c.form(ids, configure, nodetest.Start)
+	return c
+}
+
+// form starts a node for each letter of ids, and writes a job and a page.
+func (c *cacheCluster) form(ids string, configure func(*cluster.Options), start func(*testing.T, cluster.Options) *nodetest.Peer) {
+	t, net, replicas := c.T, c.net, 3
 	for _, id := range strings.Split(ids, "") {
 		o := cluster.Options{
 			NodeID: id, Dir: t.TempDir(), Durable: true, Heartbeat: 500 * time.Millisecond, OpenBus: net.Open,
@@ -44,12 +50,11 @@ func startCacheCluster(t *testing.T, net *sim.Sim, ids string, configure func(*c
 		if configure != nil {
 			configure(&o)
 		}
-		c.nodes, replicas = append(c.nodes, nodetest.Start(t, o)), cmp.Or(o.Replicas, replicas)
+		c.nodes, replicas = append(c.nodes, start(t, o)), cmp.Or(o.Replicas, replicas)
 	}
 	nodetest.Eventually(t, time.Minute, "the cluster has formed", nodetest.Formed(min(replicas, len(ids)), c.nodes...))
 	nodetest.Add(t, c.nodes, 0, "job")
 	nodetest.Add(t, c.nodes, cachePartition, "page")
-	return c
 }
 
 func withCacheCluster(t *testing.T, ids string, configure func(*cluster.Options), test func(*cacheCluster)) {
@@ -116,22 +121,21 @@ func (c *cacheCluster) expect(pages, resets int) {
 	}
 }
 
-// expectNoOldReplica waits for a new cache, and checks that no old page can be read at the moment when it first serves.
+// expectNoOldReplica waits for a new epoch of cachePartition, and checks that no old page can be read at the moment when
+// it first serves.
 func (c *cacheCluster) expectNoOldReplica(everyone []*nodetest.Peer, old uint64) {
 	c.Helper()
+	const p = cachePartition
 	nodetest.Eventually(c.T, time.Minute, "a new cache serves", func() string {
-		for p := range c.nodes[0].Meta().Layout().Cache().All() {
-			if slices.ContainsFunc(c.nodes, func(n *nodetest.Peer) bool { return n.Readable(p) && n.Epoch(p) > old }) {
-				return ""
-			}
+		if slices.ContainsFunc(c.nodes, func(n *nodetest.Peer) bool { return n.Readable(p) && n.Epoch(p) > old }) {
+			return ""
 		}
-		return "no partition has a leader in a new epoch"
+		return "the partition has no leader in a new epoch"
 	})
+
 	for _, n := range everyone {
-		for p := range n.Meta().Layout().Cache().All() {
-			if n.Toy.Get(p, "page") > 0 && (n.Applied(p) > 0 || n.LeaseHolds(p) || slices.Contains(c.nodes, n)) {
-				c.Errorf("node %s still has the old partition %d", n.ID(), p)
-			}
+		if n.Toy.Get(p, "page") > 0 && (n.Applied(p) > 0 || n.LeaseHolds(p) || slices.Contains(c.nodes, n)) {
+			c.Errorf("node %s still has the old partition %d", n.ID(), p)
 		}
 	}
 }
