@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/cluster/internal/nodetest"
 	"github.com/cachedserver/cached/internal/layout"
 )
@@ -45,8 +46,9 @@ func (c *cacheCluster) expectOnlyLost(lost []int) {
 	}
 }
 
+// With Options.Strict no leader has a lease, so the cleanup must not depend on one.
 func TestSplitCacheEmptiesOnlyTheLostPartitions(t *testing.T) {
-	withCacheCluster(t, "abcde", nil, func(c *cacheCluster) {
+	withCacheCluster(t, "abcde", func(o *cluster.Options) { o.Strict = true }, func(c *cacheCluster) {
 		c.split()
 		everyone, voters := c.nodes, c.holders(cachePartition)
 		lost := c.lostWith(voters...)

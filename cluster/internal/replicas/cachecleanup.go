@@ -36,7 +36,7 @@ func (h *Host) tendCache() {
 		if !slices.Contains(s.Cache.Cleanup.Waiting, r.p) {
 			return
 		}
-		done, lost := true, false
+		term, done, lost := r.group.Leads(), true, false
 		if dependent {
 			done, lost = machine.CleanUp(r.p, s)
 		}
@@ -45,8 +45,17 @@ func (h *Host) tendCache() {
 		switch {
 		case lost:
 			h.metadata.ProposeMeta(meta.Command{Kind: meta.Reset, Cache: true, Partition: r.p, Epoch: r.epoch, At: h.options.Clock.Millis()}, func(error) {})
-		case done && r.group.LeaseHolds(): // otherwise another leader may have prepared a transaction
-			h.metadata.ProposeMeta(meta.Command{Kind: meta.FinishCleanup, Partition: r.p, Attempt: uint64(s.CacheResets)}, func(error) {})
+		case done:
+			r.finishCleanup(term, s.CacheResets)
+		}
+	})
+}
+
+// finishCleanup reports the cleanup of a term, once a barrier has shown that no later leader can have prepared a transaction.
+func (r *replica) finishCleanup(term uint64, resets int) {
+	r.group.Barrier(func(err error) {
+		if err == nil && r.group.Leads() == term {
+			r.host.metadata.ProposeMeta(meta.Command{Kind: meta.FinishCleanup, Partition: r.p, Attempt: uint64(resets)}, func(error) {})
 		}
 	})
 }
