@@ -16,13 +16,13 @@ import (
 // has no value, in any partition, that was created before the record's last use plus a margin.
 //
 // The policy ranks records like any other key. When it names a record as the victim, the record is evicted if it is
-// free and records take more than a quarter of the cache. Otherwise it is parked: it leaves the policy until its next
-// use. When parked records take a quarter of the cache, their database repeats these steps:
+// free and records take more than a third of the cache. Otherwise it is parked: it leaves the policy until its next
+// use. While records exceed that share, the database with the most of them repeats these steps if it has a parked one:
 //
-//  1. It gets a cutoff that is a little later than the last use of its oldest parked record.
+//  1. It gets a cutoff that is a little later than the last use of its least recently used record.
 //  2. Sweeps evict the values that were created before the cutoff (sweep.go). They do so as memory is needed, and in
 //     place of the policy's victims.
-//  3. Once no partition has such a value, sweeps evict the parked records that have become free.
+//  3. Once no partition has such a value, sweeps evict the records that have become free.
 //
 // All of these are ordinary evictions. Reads check nothing, and neither the log nor a snapshot holds a cutoff.
 //
@@ -32,7 +32,7 @@ import (
 
 const (
 	// recordShare: records are spared while they take at most 1/recordShare of the cache.
-	recordShare = 4
+	recordShare = 3
 
 	// cutoffMargin is how long, in ms, after its use of a record a library may create a value. It includes the
 	// rounding of stamps.
@@ -64,7 +64,7 @@ type RecordUse struct {
 	Parked, Growing int64 // parts of Records; see the classes of stamp
 
 	OldestValue  int64 // no value was created earlier; math.MaxInt64 if there is none
-	OldestParked int64 // no parked record was last used earlier; likewise
+	OldestRecord int64 // no record was last used earlier; likewise
 
 	Wanted, Enforced int64 // the cutoffs that the measuring node knows; see cutoff
 }
@@ -80,7 +80,7 @@ func AddRecordUses(sum, uses []RecordUse) []RecordUse {
 
 		s := &sum[i]
 		s.Values, s.Records, s.Parked, s.Growing = s.Values+u.Values, s.Records+u.Records, s.Parked+u.Parked, s.Growing+u.Growing
-		s.OldestValue, s.OldestParked = min(s.OldestValue, u.OldestValue), min(s.OldestParked, u.OldestParked)
+		s.OldestValue, s.OldestRecord = min(s.OldestValue, u.OldestValue), min(s.OldestRecord, u.OldestRecord)
 		s.Wanted, s.Enforced = max(s.Wanted, u.Wanted), max(s.Enforced, u.Enforced)
 	}
 	return sum
@@ -117,7 +117,7 @@ type cutoff struct {
 
 	oldestValue atomic.Int64 // no partition has a value that was created earlier
 	over        atomic.Bool  // records exceed their share, so a free victim is not parked
-	release     atomic.Int64 // parked records that were last used earlier are evicted when memory is needed
+	release     atomic.Int64 // records that were last used earlier are evicted when memory is needed
 	clearUntil  atomic.Int64 // until then, the database is clear and all records are free
 	drains      atomic.Bool  // records of growingClass are evicted while it is clear
 
@@ -306,18 +306,18 @@ func (c *cutoff) plan(db int, scopes []RecordScope, now int64) {
 
 		short = true
 		grows = grows || own.Values > 0 && own.Growing > cache/2
-		if !exceeds || own.Parked == 0 || own.OldestParked == never {
+		if !exceeds || own.Parked == 0 || own.OldestRecord == never {
 			continue
 		}
 
-		next := own.OldestParked + max((now-own.OldestParked)/cutoffSteps, minCutoffStep)
+		next := own.OldestRecord + max((now-own.OldestRecord)/cutoffSteps, minCutoffStep)
 		switch free := c.freeBefore(now); {
-		case own.OldestParked < free:
+		case own.OldestRecord < free:
 			release = max(release, min(next, free))
-		case own.Parked < largest:
-		case scope.Starved && own.OldestParked+cutoffMargin >= now:
+		case own.Records < largest:
+		case scope.Starved && own.OldestRecord+cutoffMargin >= now:
 			c.clearing = true
-		case scope.Starved || total.Parked > cache/recordShare:
+		default:
 			c.advance(next, now)
 		}
 	}
@@ -329,14 +329,16 @@ func (c *cutoff) plan(db int, scopes []RecordScope, now int64) {
 	}
 }
 
-// weigh returns the use of one database, the sum of all, and the most parked bytes that any of them has.
+// weigh returns the use of one database, the sum of all, and the most bytes of records among those with a parked one.
 func (scope *RecordScope) weigh(db int) (own, total RecordUse, largest int64) {
 	for _, u := range scope.Uses {
 		if u.DB == db {
 			own = u
 		}
-		total.Values, total.Records, total.Parked = total.Values+u.Values, total.Records+u.Records, total.Parked+u.Parked
-		largest = max(largest, u.Parked)
+		total.Values, total.Records = total.Values+u.Values, total.Records+u.Records
+		if u.Parked > 0 {
+			largest = max(largest, u.Records)
+		}
 	}
 	return own, total, largest
 }

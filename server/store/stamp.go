@@ -94,17 +94,16 @@ func (t *stamps) set(handle uint32, st stamp) {
 
 func (t *stamps) bytes() int64 { return t.allocated*4*stampsPerPage + 8*int64(cap(t.pages)) }
 
-// oldest holds lower bounds, in ms, of the stamps of values and of parked records. never means that there are none.
-type oldest struct{ value, parked int64 }
+// oldest holds lower bounds, in ms, of the stamps of values and of records. never means that there are none.
+type oldest struct{ value, record int64 }
 
 var noOldest = oldest{never, never}
 
 func (o *oldest) add(st stamp, now int64) {
-	switch st.class() {
-	case valueClass:
+	if st.class() == valueClass {
 		o.value = min(o.value, st.time(now))
-	case parkedClass:
-		o.parked = min(o.parked, st.time(now))
+	} else {
+		o.record = min(o.record, st.time(now))
 	}
 }
 
@@ -115,6 +114,10 @@ type indexStamps struct {
 	stampedBytes [stampClasses]int64 // parts of dataset
 	oldest       oldest              // it may omit the keys in stripe.victims
 	seen         oldest              // becomes oldest at the end of a sweep
+}
+
+func (x *indexStamps) recordBytes() int64 {
+	return x.stampedBytes[recordClass] + x.stampedBytes[growingClass] + x.stampedBytes[parkedClass]
 }
 
 // stripeStamps is the part of a stripe.

@@ -44,24 +44,24 @@ func (c *cutoff) dueTimes(mode Sweep, now int64) dueTimes {
 	due := dueTimes{oldest{value: c.enforced.Load()}, c.drains.Load() && c.isClear(now)}
 	if mode == FullSweep {
 		due.value = max(due.value, c.wanted.Load())
-		due.parked = min(c.release.Load(), c.freeBefore(now))
+		due.record = min(c.release.Load(), c.freeBefore(now))
 	}
 	return due
 }
 
 // any reports whether a database may have a key that is due.
 func (due dueTimes) any(bounds oldest, growingBytes int64) bool {
-	return bounds.value < due.value || bounds.parked < due.parked || due.growing && growingBytes > 0
+	return bounds.value < due.value || bounds.record < due.record || due.growing && growingBytes > 0
 }
 
 // bounds returns the oldest stamps of a database in the stripe.
 func (s *stripe) bounds(ix *index) oldest {
-	b := oldest{ix.oldest.value, max(ix.oldest.parked, s.usedAt())}
+	b := oldest{ix.oldest.value, max(ix.oldest.record, s.usedAt())}
 	if ix.stampedBytes[valueClass] == 0 {
 		b.value = never
 	}
-	if ix.stampedBytes[parkedClass] == 0 {
-		b.parked = never
+	if ix.recordBytes() == 0 {
+		b.record = never
 	}
 	return b
 }
@@ -80,8 +80,8 @@ func (s *stripe) sweepBelow(mode Sweep) (below dueTimes, due bool) {
 		if ix.stampedBytes[valueClass] > 0 {
 			below.value = max(below.value, times.value, ix.seen.value)
 		}
-		if ix.stampedBytes[parkedClass] > 0 {
-			below.parked = max(below.parked, times.parked, ix.seen.parked)
+		if ix.recordBytes() > 0 {
+			below.record = max(below.record, times.record, ix.seen.record)
 		}
 	}
 	return below, due
@@ -121,13 +121,10 @@ func (s *stripe) sweep(mode Sweep) (handle uint32, more bool) {
 
 // includes reports whether the times select a stamp that stands for the time at.
 func (due dueTimes) includes(st stamp, at int64) bool {
-	switch st.class() {
-	case valueClass:
+	if st.class() == valueClass {
 		return at < due.value
-	case parkedClass:
-		return at < due.parked
 	}
-	return due.growing && st.class() == growingClass
+	return at < due.record || due.growing && st.class() == growingClass
 }
 
 // isDue reports whether the sweep must evict an entry. Otherwise, it adds the stamp to those that the pass has seen.
@@ -260,11 +257,11 @@ func (s *stripe) measureRecords(m *stripeMeasurement, now int64) {
 		}
 
 		b, bytes, c := s.bounds(ix), &ix.stampedBytes, &s.ks.cutoffs.databases[ix.home]
-		u := RecordUse{DB: ix.home, OldestValue: min(b.value, uncommitted.value, s.oldestVictim(ix, now)), OldestParked: never,
+		u := RecordUse{DB: ix.home, OldestValue: min(b.value, uncommitted.value, s.oldestVictim(ix, now)), OldestRecord: never,
 			Wanted: c.wanted.Load(), Enforced: c.enforced.Load()}
 		if ix.db >= 0 {
-			u.Values, u.Parked, u.Growing, u.OldestParked = bytes[valueClass], bytes[parkedClass], bytes[growingClass], b.parked
-			u.Records = bytes[recordClass] + u.Parked + u.Growing
+			u.Values, u.Parked, u.Growing, u.OldestRecord = bytes[valueClass], bytes[parkedClass], bytes[growingClass], b.record
+			u.Records = ix.recordBytes()
 		} else {
 			b = noOldest
 		}

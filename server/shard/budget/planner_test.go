@@ -144,7 +144,7 @@ func TestReorderedReportIsIgnored(t *testing.T) {
 func FuzzReport(f *testing.F) {
 	seed := report{1, 2, 3, 4, 5, 6, -7, 8, Write{1, 9, []PrefixBytes{{"p:", 10}}, false}, []Partition{{1, []Usage{{"p:", 11, -12, 13, math.MaxUint64}}}},
 		Savings{true, []ReplicaSaving{{1, 14, 15}}}, 16, true, 9, 10, true, Disk{17, true},
-		[]Records{{1, 18, []store.RecordUse{{DB: 2, Values: 19, Records: 20, Parked: 21, Growing: 22, OldestValue: math.MaxInt64, OldestParked: 23, Wanted: 24, Enforced: 25}}}}}
+		[]Records{{1, 18, []store.RecordUse{{DB: 2, Values: 19, Records: 20, Parked: 21, Growing: 22, OldestValue: math.MaxInt64, OldestRecord: 23, Wanted: 24, Enforced: 25}}}}}
 	if got, err := decodeReport(seed.encode(), 2); err != nil || !reflect.DeepEqual(got, seed) {
 		f.Fatalf("decoded %+v, %v; want %+v", got, err, seed)
 	}

@@ -120,7 +120,7 @@ func appendRecords(b []byte, list []Records) []byte {
 		b = pack.AppendUvarints(b, uint64(r.Partition), uint64(r.AsOf), uint64(len(r.Uses)))
 		for _, u := range r.Uses {
 			b = pack.AppendUvarints(b, uint64(u.DB))
-			b = appendVarints(b, u.Values, u.Records, u.Parked, u.Growing, u.OldestValue, u.OldestParked, u.Wanted, u.Enforced)
+			b = appendVarints(b, u.Values, u.Records, u.Parked, u.Growing, u.OldestValue, u.OldestRecord, u.Wanted, u.Enforced)
 		}
 	}
 	return b
@@ -133,7 +133,7 @@ func readRecords(d *pack.Reader, partition func(uint64) int) (list []Records) {
 		for m := d.Uvarint(); m > 0 && !d.Bad; m-- {
 			r.Uses = append(r.Uses, store.RecordUse{
 				DB: int(uint16(d.Uvarint())), Values: d.Varint(), Records: d.Varint(), Parked: d.Varint(), Growing: d.Varint(),
-				OldestValue: d.Varint(), OldestParked: d.Varint(), Wanted: d.Varint(), Enforced: d.Varint(),
+				OldestValue: d.Varint(), OldestRecord: d.Varint(), Wanted: d.Varint(), Enforced: d.Varint(),
 			})
 		}
 		list = append(list, r)
