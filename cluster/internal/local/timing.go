@@ -21,7 +21,7 @@ func (p *Process) ResetPeriod() time.Duration {
 	return max(p.options.DeadAfter, p.CacheLeasePeriod())
 }
 
-// CacheLeasePeriod returns how long a cache partition has no majority before the cache is emptied: 5 s by default.
+// CacheLeasePeriod returns the period of the cache lease: 5 s by default.
 func (p *Process) CacheLeasePeriod() time.Duration { return 10 * p.options.Heartbeat }
 
 // CacheResetPeriod returns how long a cache partition waits for a copy that is not proven dead: 30 s by default. It
