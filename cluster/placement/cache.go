@@ -70,6 +70,7 @@ func (o *Observations) judgeForCache(s *meta.State) {
 	away := false
 	for id, h := range o.Nodes { // order: each by itself
 		h.Unhealthy, h.LastResort = h.Slow, h.LastResort || h.DiskFailed
+		h.LastResort = h.LastResort || s.IsStopped(id) // it waits to hand over its copy, which only a leader can do
 		h.DeadFor = min(h.DeadFor, cmp.Or(o.SinceLapse, h.DeadFor))
 		if _, expired := o.Expired[id]; expired || h.DiskFailed && s.Carries(id) == 0 {
 			h.Alive, h.DeadFor = false, max(h.DeadFor, o.DeadAfter)
