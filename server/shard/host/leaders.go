@@ -170,6 +170,7 @@ func (r *remoteCalls) awaited(since int64) map[cluster.NodeID]bool {
 }
 
 // probe updates and returns the set of unresponsive nodes. They are probed again for as long as they lead a partition.
+// The leaders of the cache are always probed, so that the first request after a fault does not have to wait for it.
 func (l *Leaders) probe(now int64) (unresponsive map[cluster.NodeID]bool) {
 	unresponsive = l.remote.awaited(now - probeAfter)
 	if before := l.remote.unresponsive.Load(); before != nil {
@@ -179,6 +180,12 @@ func (l *Leaders) probe(now int64) (unresponsive map[cluster.NodeID]bool) {
 			}
 		}
 	}
+	for p := range l.host.Layout().Cache().All() {
+		if leader := l.RemoteLeader(p); leader != "" {
+			unresponsive[leader] = true
+		}
+	}
+
 	maps.DeleteFunc(unresponsive, func(node cluster.NodeID, _ bool) bool { return l.host.Cluster.Responds(node) })
 	if len(unresponsive) == 0 {
 		l.remote.unresponsive.Store(nil)

@@ -81,6 +81,9 @@ func (l *Leaders) NoMajority(p int) bool {
 	return l.host.Abandoned() || l.LacksMajority(p) && clock.Steady()-l.majorityLostAt[p].Load() >= patience
 }
 
+// AwaitsCopy reports whether p is a cache partition for which NoMajority holds because its copies are unreachable.
+func (l *Leaders) AwaitsCopy(p int) bool { return l.awaitsCopy[p].Load() && l.NoMajority(p) }
+
 // BlameDisks returns the client's error for a request that has failed with err in partition p. It names the disks
 // as the cause if so many have failed that the partition cannot commit, or cannot elect a leader.
 func (l *Leaders) BlameDisks(p int, err protocol.Error) protocol.Error {
