@@ -25,9 +25,10 @@ type dependents struct {
 	held []heldReplies // oldest first
 
 	// Only CleanUp uses these fields.
-	resets int    // identifies the cleanup that cutoff belongs to
-	term   uint64 // likewise
-	cutoff int64  // ms
+	resets  int         // identifies the cleanup that the other fields belong to
+	term    uint64      // likewise
+	earlier *preparedTx // was prepared when the cleanup began
+	cutoff  int64       // ms; 0 until earlier has finished
 }
 
 // heldReplies are applied requests that may have created the first record of a database.
@@ -124,7 +125,15 @@ func (r *Replica) CleanUp(s *meta.State) (done, lost bool) {
 
 	d, keys, databases, now := &r.dependents, r.host.Keyspace, s.Cache.Cleanup.Databases, r.host.Clock.Millis()
 	if d.resets != s.CacheResets || d.term != r.Term() {
-		d.resets, d.term, d.cutoff = s.CacheResets, r.Term(), keys.CutOffValues(databases, now)
+		d.resets, d.term, d.earlier, d.cutoff = s.CacheResets, r.Term(), r.prepared.Load(), 0
+	}
+
+	// A transaction with an open home may still add a value, although its record was in a closed partition.
+	if d.earlier != nil && d.earlier == r.prepared.Load() {
+		return false, false
+	}
+	if d.cutoff == 0 {
+		d.earlier, d.cutoff = nil, keys.CutOffValues(databases, now)
 		r.admission.account.NoteSize()
 	}
 	return !keys.HasValuesBefore(r.p, databases, d.cutoff, now), false
