@@ -76,8 +76,14 @@ func (w *testWriter) Write(b []byte) (int, error) {
 // Start opens a node over loopback, or over the network of a virtual test.
 func Start(t *testing.T, o cluster.Options) *Peer {
 	t.Helper()
+	return StartWrapped(t, o, func(toy *Toy) cluster.Machine { return toy })
+}
+
+// StartWrapped is Start with a Machine that adds to the node's Toy.
+func StartWrapped(t *testing.T, o cluster.Options, wrap func(*Toy) cluster.Machine) *Peer {
+	t.Helper()
 	machine := NewToy()
-	o.Machine = machine
+	o.Machine = wrap(machine)
 	if o.Logger == nil {
 		o.Logger = Logger(t)
 	}
@@ -221,8 +227,14 @@ var networks sync.Map // *testing.T: *sim.Sim
 func Virtual(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	t.Parallel()
+	Simulate(t, 1, test)
+}
+
+// Simulate is Virtual with a seed for the network. It does not make the test parallel.
+func Simulate(t *testing.T, seed uint64, test func(t *testing.T)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		net := sim.New(sim.Options{Seed: 1, MinDelay: 50 * time.Microsecond, MaxDelay: 200 * time.Microsecond})
+		net := sim.New(sim.Options{Seed: seed, MinDelay: 50 * time.Microsecond, MaxDelay: 200 * time.Microsecond})
 		networks.Store(t, net)
 		t.Cleanup(func() {
 			networks.Delete(t)
