@@ -175,6 +175,33 @@ func (m *Monitor) View(now time.Duration, id string) Score {
 	return Score{}
 }
 
+// Blame returns the recent delay that a peer has caused, or this node if id is "". It uses this node's probes too,
+// because the reports of a bad node arrive late. A delay that all peers share is this node's own.
+func (m *Monitor) Blame(now time.Duration, id string) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+
+	var delays []time.Duration
+	for _, p := range m.peers { // order: the minimum is taken
+		if p.fastest.value() > 0 && now-p.heardAt <= freshFor {
+			delays = append(delays, p.late.score(now).Total)
+		}
+	}
+	var shared time.Duration
+	if len(delays) > 1 {
+		shared = slices.Min(delays)
+	}
+
+	switch p := m.peers[id]; {
+	case id == "":
+		return max(m.state.Delay, shared)
+	case p == nil || now-p.heardAt > Window:
+		return 0
+	default:
+		return max(p.report.Delay, p.late.score(now).Total-shared)
+	}
+}
+
 // Alert reports whether there has been a delay recently. The caller should then measure more often.
 func (m *Monitor) Alert(now time.Duration) bool {
 	m.mu.Lock()

@@ -211,3 +211,21 @@ func TestLastingRouteChangeBecomesTheBaseline(t *testing.T) {
 		t.Errorf("after two periods, the state is %+v", c.nodes[0].State())
 	}
 }
+
+func TestEveryNodeBlamesTheOneWhoseLinksAreSlow(t *testing.T) {
+	var c model
+	c.run(time.Second, nil)
+	c.roundTrip = func(from, to int) time.Duration {
+		if from == 0 || to == 0 {
+			return 200 * time.Millisecond
+		}
+		return 0
+	}
+	c.run(step, nil) // too short for any report
+
+	for i, ids := range [][2]string{{"", "1"}, {"0", "2"}, {"0", ""}} {
+		if bad, good := c.nodes[i].Blame(c.now, ids[0]), c.nodes[i].Blame(c.now, ids[1]); bad == 0 || good != 0 {
+			t.Errorf("node %d blames the slow node for %s, and another for %s", i, bad, good)
+		}
+	}
+}

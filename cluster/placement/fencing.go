@@ -66,7 +66,7 @@ func (pl *planner) arbitrate(p int, part *meta.Partition) (Step, bool) {
 func (pl *planner) compareSymptoms(p int, a, b *meta.Replica) int {
 	symptoms := func(r *meta.Replica) []int {
 		h := pl.seen.Nodes[r.Node]
-		return []int{oneIf(pl.evacuates(r.Node)), oneIf(!h.Heard), h.Lapses, oneIf(pl.stalled(p, r) == nil)}
+		return []int{oneIf(pl.evacuates(r.Node)), oneIf(!h.Heard), h.Lapses, int(h.Delay.Milliseconds()), oneIf(pl.stalled(p, r) == nil)}
 	}
 	return slices.Compare(symptoms(a), symptoms(b))
 }

@@ -33,6 +33,7 @@ func TestFenceFollowsTheSymptoms(t *testing.T) {
 		"the first replica stutters":           {a: stuttering, b: well, want: "a"},
 		"the second replica stutters":          {a: well, b: stuttering, want: "b"},
 		"the second replica is unreachable":    {a: stuttering, b: Health{Alive: true, MayLead: true}, want: "b"},
+		"the second replica loses packets":     {a: well, b: Health{Alive: true, MayLead: true, Heard: true, Delay: time.Second}, want: "b"},
 		"the controller is unwell":             {a: well, b: stuttering, unwell: "c"},
 		"the controller's replica stutters":    {a: well, b: stuttering, unwell: "b", want: "b"},
 		"all nodes have had the same lapses":   {a: stuttering, b: stuttering, unwell: "b"},

@@ -65,8 +65,9 @@ type Health struct {
 	Slow       bool // it is Unhealthy, and has symptoms that are not those of its disk
 	DiskFailed bool
 
-	Heard  bool // a message has just arrived from it
-	Lapses int  // how often it has recently stalled or heard nobody
+	Heard  bool          // a message has just arrived from it
+	Lapses int           // how often it has recently stalled or heard nobody
+	Delay  time.Duration // that it has recently caused, for example by losing packets
 }
 
 // Group is a partition's group as its leader last reported it.
