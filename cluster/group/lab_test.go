@@ -28,6 +28,7 @@ type lab struct {
 	start    time.Time
 	timings  group.Timings
 	budget   int64
+	sharers  int64         // other groups that share each budget
 	patience time.Duration // of Raft with an answer
 	logger   *slog.Logger
 	mu       sync.Mutex
@@ -101,7 +102,7 @@ func (l *lab) open(node string, life int, founders []group.ServerID, change ...f
 	o := group.Options{
 		ID: 1, Local: r.id, Epoch: 1,
 		Transport: b.Transport(1, bus.ServerID(node, fmt.Sprint(life), 1), 1),
-		Machine:   r.machine, Founders: founders, Budget: group.NewBudget(l.budget),
+		Machine:   r.machine, Founders: founders, Budget: l.newBudget(),
 		Timings: l.timings, Logger: l.logger, Now: l.now,
 		Avoid: l.avoids, Slow: l.avoids,
 		Events: group.Events{
@@ -429,4 +430,10 @@ func (m *toy) Restore(r io.Reader) error {
 	}
 	m.data, m.last = s.Data, s.Last
 	return nil
+}
+
+func (l *lab) newBudget() *group.Budget {
+	b := group.NewBudget(l.budget)
+	b.AddGroups(l.sharers)
+	return b
 }

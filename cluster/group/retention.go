@@ -32,7 +32,12 @@ func (p *peers) retention(first, applied uint64) (r retention) {
 		if sent == 0 || sent+1 < first || sent >= applied {
 			continue
 		}
-		switch still := q.stillFor(sent, p.group.opts.Now()); {
+
+		// Until it has acknowledged an entry of this leader, sent is Raft's guess. A fenced replica lacks more than that.
+		still := q.stillFor(sent, p.group.opts.Now())
+		r.stalled = r.stalled || still <= holdStalls && q.committed.Load() == 0
+
+		switch {
 		case still > holdStalls:
 		case still > followerPatience || q.silent.Load() || q.expendable.Load():
 			r.stalled = true

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/cachedserver/cached/cluster/group"
 )
 
 // lastFollower is the one that no majority needs: the second by name behind the leader.
@@ -120,4 +122,26 @@ func TestWritesDoNotWaitForADemotedFollower(t *testing.T) {
 	if healthy, demoted := waited(false), waited(true); healthy == 0 || demoted > 0 {
 		t.Errorf("writes waited for %s for a healthy follower, and for %s for a demoted one", healthy, demoted)
 	}
+}
+
+func TestKeptReplicaGetsTheLogOfAStalledFollower(t *testing.T) {
+	bubble(t, func(t *testing.T, l *lab) {
+		l.budget, l.sharers = 1<<20, 15 // a log keeps 16 KB when nobody needs it
+		all := l.found("a", "b")
+		fenced := l.leader(all)
+		rest := others(all, fenced)
+		l.write(fenced, 0, 20, 10)
+		l.sim.Pause(fenced.node)
+		time.Sleep(3 * time.Second)
+
+		term, index := rest[0].End()
+		if _, err := rest[0].TakeOverAndKeep(t.Context(), fenced.id, []group.ServerID{rest[0].id}, term, index); err != nil {
+			t.Fatal(err)
+		}
+
+		lead := l.leader(rest)
+		l.write(lead, 20, 50, 4000)
+		l.sim.Resume(fenced.node)
+		l.wantNoFill(lead, fenced, 50)
+	})
 }
