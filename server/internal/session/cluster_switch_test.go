@@ -3,6 +3,7 @@ package session_test
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -295,10 +296,14 @@ func TestDeletedKeysStayDeletedIfTwoNodesCrashAtAnyStepOfATransaction(t *testing
 			synctest.Wait()
 			acknowledged = len(client.in) > 0
 
-			// The third node has a replica of two thirds of the partitions, and could continue with them.
+			// The third node has a replica of two thirds of the partitions, and continues with them.
 			g.crash(0, func() { g.crash(1, func() {}) })
 			g.await("a healthy cluster", g.healthy)
-			g.expectKeys(1, "-")
+
+			// The reply may also have come after the crash. Only an error allows keys to remain.
+			if _, err := strconv.Atoi(client.replies()); err == nil || acknowledged {
+				g.expectKeys(1, "-")
+			}
 			g.expectKeys(0, "job")
 		}
 	})
