@@ -79,7 +79,7 @@ func startCacheWorld(t *testing.T, c *testcluster.InProcess, nodes int, seed uin
 }
 
 func (w *cacheWorld) listen(i int) *server.Server {
-	flags := append(cacheFlags("auto"), "--cluster-enabled", "yes", "--auto-split", "no", "--cluster-write-timeout", "2s")
+	flags := append(cacheFlags("auto"), "--evict-db", "1,2,3,4", "--cluster-enabled", "yes", "--auto-split", "no", "--cluster-write-timeout", "2s")
 	if len(w.Nodes) > 0 {
 		flags = append(flags, "--join", w.BusAddr((i+1)%len(w.Nodes)))
 	}
@@ -98,8 +98,12 @@ func (w *cacheWorld) firstPartition() cluster.Partition {
 func (w *cacheWorld) epoch() uint64 { return w.firstPartition().Epoch }
 
 // voters returns the nodes that store the first cache partition, with its leader first.
-func (w *cacheWorld) voters() (list []int) {
-	part := w.firstPartition()
+func (w *cacheWorld) voters() []int {
+	return w.votersOf(w.Nodes[0].Node().Topology().Layout().Cache().First())
+}
+
+func (w *cacheWorld) votersOf(p int) (list []int) {
+	part := w.Nodes[0].Node().Topology().Partition(p)
 	for i := range w.Nodes {
 		if w.id(i) == part.Leader {
 			list = slices.Insert(list, 0, i)
@@ -116,7 +120,9 @@ func (w *cacheWorld) faults() []func() {
 		func() { w.crash(w.voters()[:1]) },
 		func() { w.crash(w.voters()) },
 		func() { w.isolate(w.voters()[:1], 3*time.Second) },
-		func() { w.isolate(w.voters(), 15*time.Second) },
+		func() { // two of five nodes are away until their partition has restarted without them
+			w.isolate(w.voters(), map[int]time.Duration{3: 15 * time.Second, 5: 36 * time.Second}[len(w.Nodes)])
+		},
 		func() { // the replica that was fenced outlives its survivor
 			voters := w.voters()
 			w.Network.Pause(w.id(voters[0]))
