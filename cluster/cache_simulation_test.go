@@ -21,12 +21,11 @@ import (
 // tests/internal/seeded builds the test, it also fixes the order of goroutines, and a stall suspends the process.
 // Otherwise a stalled node only neither sends nor receives.
 
-// simulateCache runs a test for each seed: few by default, and full at night.
-func simulateCache(t *testing.T, few, full int, test func(t *testing.T, seed uint64)) {
+// simulateCache runs a test for each seed.
+func simulateCache(t *testing.T, seeds int, test func(t *testing.T, seed uint64)) {
 	first, _ := strconv.ParseUint(os.Getenv("CACHE_SEED"), 10, 64)
-	seeds, err := strconv.Atoi(os.Getenv("CACHE_SEEDS"))
-	if err != nil {
-		seeds = suite.Rounds(few, suite.Nightly(2+4*few, full))
+	if n, err := strconv.Atoi(os.Getenv("CACHE_SEEDS")); err == nil {
+		seeds = n
 	}
 
 	for seed := first; seed < first+uint64(seeds); seed++ {
@@ -46,7 +45,7 @@ func newMixedCacheWorld(t *testing.T, seed uint64) *cacheWorld {
 
 // One partition is more than 5% of the cache, so all must survive.
 func TestSimulatedCacheSurvivesOneBadNode(t *testing.T) {
-	simulateCache(t, 4, 1000, func(t *testing.T, seed uint64) {
+	simulateCache(t, suite.Rounds(4, suite.Nightly(18, 1000)), func(t *testing.T, seed uint64) {
 		w := newMixedCacheWorld(t, seed)
 		w.padding.Store(int64(w.rand.IntN(2)) << 13)
 		victim := w.chooseVictim().ID()
@@ -69,7 +68,7 @@ func TestSimulatedCacheSurvivesOneBadNode(t *testing.T) {
 }
 
 func TestSimulatedBlipFencesNobody(t *testing.T) {
-	simulateCache(t, 2, 100, func(t *testing.T, seed uint64) {
+	simulateCache(t, suite.Rounds(2, suite.Nightly(10, 100)), func(t *testing.T, seed uint64) {
 		w := newMixedCacheWorld(t, seed)
 		before := w.nodes[0].Meta()
 		w.blip("")
@@ -85,7 +84,7 @@ func TestSimulatedBlipFencesNobody(t *testing.T) {
 }
 
 func TestSimulatedFailurePausesTheCacheBriefly(t *testing.T) {
-	simulateCache(t, 2, 100, func(t *testing.T, seed uint64) {
+	simulateCache(t, suite.Rounds(2, suite.Nightly(10, 100)), func(t *testing.T, seed uint64) {
 		w := newMixedCacheWorld(t, seed)
 		victim, event := w.chooseVictim(), time.Now()
 		if w.rand.IntN(2) == 0 {
@@ -108,7 +107,7 @@ func TestSimulatedFailurePausesTheCacheBriefly(t *testing.T) {
 }
 
 func TestSimulatedStallsOfTwoNodesDiscardNoReplica(t *testing.T) {
-	simulateCache(t, 1, 100, func(t *testing.T, seed uint64) {
+	simulateCache(t, suite.Rounds(1, suite.Nightly(6, 100)), func(t *testing.T, seed uint64) {
 		w := newMixedCacheWorld(t, seed)
 		before, first := w.nodes[0].Meta(), w.rand.IntN(2)
 		victims := w.holders(cachePartition + w.rand.IntN(len(w.partitions())))
@@ -135,7 +134,7 @@ func TestSimulatedStallsOfTwoNodesDiscardNoReplica(t *testing.T) {
 }
 
 func TestSimulatedRestartBesideADeadHostKeepsTheCache(t *testing.T) {
-	simulateCache(t, 0, 20, func(t *testing.T, seed uint64) {
+	simulateCache(t, suite.Rounds(0, suite.Nightly(2, 20)), func(t *testing.T, seed uint64) {
 		w := newCacheWorld(t, seed, 6, seed%2 == 1)
 		victims := w.holders(cachePartition + w.rand.IntN(len(w.partitions())))
 		w.crash(victims[0])
@@ -147,7 +146,7 @@ func TestSimulatedRestartBesideADeadHostKeepsTheCache(t *testing.T) {
 }
 
 func TestSimulatedLossOfTwoHostsCostsOnlyTheirShare(t *testing.T) {
-	simulateCache(t, 1, 40, func(t *testing.T, seed uint64) {
+	simulateCache(t, suite.Rounds(1, suite.Nightly(6, 40)), func(t *testing.T, seed uint64) {
 		w := newCacheWorld(t, seed, 6+6*int(seed%2), true)
 		victims := w.holders(cachePartition + w.rand.IntN(len(w.partitions())))
 		lost := w.lostWith(victims...)
