@@ -17,7 +17,7 @@ import (
 //
 // The policy ranks records like any other key. When it names a record as the victim, the record is evicted if it is
 // free and records take more than a third of the cache. Otherwise it is parked: it leaves the policy until its next
-// use. While records exceed that share, the database with the most of them repeats these steps if it has a parked one:
+// use. While records exceed that share and enough of them are parked, the database with the most repeats these steps:
 //
 //  1. It gets a cutoff that is a little later than the last use of its least recently used record.
 //  2. Sweeps evict the values that were created before the cutoff (sweep.go). They do so as memory is needed, and in
@@ -33,6 +33,13 @@ import (
 const (
 	// recordShare: records are spared while they take at most 1/recordShare of the cache.
 	recordShare = 3
+
+	// parkedShare: a cutoff starts only if parked records take 1/parkedShare of the cache. Otherwise a few cold counters
+	// beside a large leaderboard would cost many values, and free little.
+	parkedShare = 16
+
+	// growthShare: large unread records are evicted only after they have grown by 1/growthShare of the rest of the cache.
+	growthShare = 4
 
 	// cutoffMargin is how long, in ms, after its use of a record a library may create a value. It includes the
 	// rounding of stamps.
@@ -58,7 +65,7 @@ const (
 
 // RecordUse describes the keys of a database that are evictable under a policy with records. Times are in ms.
 type RecordUse struct {
-	DB int
+	DB int // or the number of a quota; see quotastamps.go
 
 	Values, Records int64 // bytes
 	Parked, Growing int64 // parts of Records; see the classes of stamp
@@ -125,12 +132,14 @@ type cutoff struct {
 	clearing     bool // it waits for the eviction of its last old value
 	valuesAt     int64
 	growingSince int64
+	growingFrom  int64 // bytes at growingSince
 }
 
 // cutoffs is the state of the rule on one node.
 type cutoffs struct {
 	databases []cutoff
-	usedAt    []atomic.Int64 // by partition; see AssumeRecordsUsed
+	quotas    [quotaNumbers]atomic.Pointer[cutoff] // see cutoffOf
+	usedAt    []atomic.Int64                       // by partition; see AssumeRecordsUsed
 
 	recorded []atomic.Pointer[[]int] // by partition; see RecordDatabases
 
@@ -141,6 +150,7 @@ type cutoffs struct {
 	mu       sync.Mutex
 	measured []stripeMeasurement
 	survey   RecordSurvey // the buffers of a standalone node
+	scoped   []RecordUse  // likewise
 
 	evictions atomic.Uint32 // of a standalone node since plannedAt
 	plannedAt atomic.Int64
@@ -162,13 +172,21 @@ func (ks *Keyspace) shiftCutoffs(p int, by int64) {
 	ks.cutoffs.usedAt[p].Add(by)
 
 	for i := range ks.cutoffs.databases {
-		c := &ks.cutoffs.databases[i]
-		c.wanted.Store(0)
-		c.enforced.Store(0)
-		c.oldestValue.Store(0)
-		c.release.Store(0)
-		c.clearUntil.Store(0)
+		ks.cutoffs.databases[i].forget()
 	}
+	for i := range ks.cutoffs.quotas {
+		if c := ks.cutoffs.quotas[i].Load(); c != nil {
+			c.forget()
+		}
+	}
+}
+
+func (c *cutoff) forget() {
+	c.wanted.Store(0)
+	c.enforced.Store(0)
+	c.oldestValue.Store(0)
+	c.release.Store(0)
+	c.clearUntil.Store(0)
 }
 
 func raise(n *atomic.Int64, to int64) {
@@ -196,7 +214,7 @@ func (c *cutoff) isClear(now int64) bool {
 
 // noteValue is called for each value that gets a stamp.
 func (ks *Keyspace) noteValue(db int, created int64) {
-	c := &ks.cutoffs.databases[db]
+	c := ks.cutoffOf(db)
 	if created < c.oldestValue.Load() {
 		c.oldestValue.Store(created)
 	}
@@ -212,11 +230,15 @@ func (s *stripe) noteEvicted(ix *index, handle uint32) {
 	if st.class() == valueClass || ix.db < 0 {
 		return
 	}
-	c, now, used := &s.ks.cutoffs.databases[ix.db], s.time(), s.lastUse(st)
+	database, now, used := s.ks.cutoffOf(ix.db), s.time(), s.lastUse(st)
+	c := database
+	if quota := s.quotaIndex(s.heap.Bytes(handle)); quota != nil {
+		c = s.ks.cutoffOf(quota.db)
+	}
 
 	// A database without values must be able to get its first one.
 	limit := now
-	if c.isClear(now) {
+	if c.isClear(now) || database.isClear(now) {
 		limit += cutoffMargin
 	}
 	raise(&c.enforced, min(used+cutoffMargin, limit))
@@ -227,15 +249,22 @@ func (ks *Keyspace) CutoffIsUrgent() bool { return ks.cutoffs.urgent.Load() }
 
 // isCutOff reports whether an entry is a value whose record may be gone. Only a read that is not part of a log
 // entry may ask, because replicas have different stamps.
-func (s *stripe) isCutOff(db int, handle uint32) bool {
+func (s *stripe) isCutOff(handle uint32) bool {
 	st := s.stamps.of(handle)
-	return st != 0 && st.class() == valueClass && st.time(s.time()) < s.ks.cutoffs.databases[db].enforced.Load()
+	return st.class() == valueClass && s.precedes(handle, func(c *cutoff) int64 { return c.enforced.Load() })
 }
 
 // mayBeFree reports whether the leader may be about to evict a record, as far as a follower can tell.
-func (s *stripe) mayBeFree(db int, handle uint32) bool {
-	st, c := s.stamps.of(handle), &s.ks.cutoffs.databases[db]
-	return st != 0 && st.time(s.time()) < max(c.wanted.Load(), c.enforced.Load())
+func (s *stripe) mayBeFree(handle uint32) bool {
+	return s.precedes(handle, func(c *cutoff) int64 { return max(c.wanted.Load(), c.enforced.Load()) })
+}
+
+// precedes reports whether an entry has a stamp that is earlier than a time of its database or its quota.
+func (s *stripe) precedes(handle uint32, timeOf func(*cutoff) int64) bool {
+	st := s.stamps.of(handle)
+	return st != 0 && slices.ContainsFunc(s.stampIndexes(new([2]*index), s.heap.Bytes(handle)), func(ix *index) bool {
+		return st.time(s.time()) < timeOf(s.ks.cutoffOf(ix.home))
+	})
 }
 
 // PlanCutoffs decides which values and records the next sweeps evict.
@@ -251,12 +280,15 @@ func (ks *Keyspace) planCutoffs(x *RecordSurvey) {
 	ks.cutoffs.urgent.Store(false)
 
 	for _, u := range x.All {
-		if u.DB >= len(ks.cutoffs.databases) {
+		c := ks.cutoffOf(u.DB)
+		if c == nil {
 			continue
 		}
 
-		c := &ks.cutoffs.databases[u.DB]
-		horizon := x.Horizon[ks.Layout().KindIn(u.DB)]
+		horizon := slices.Min(x.Horizon[:])
+		if u.DB < firstQuota {
+			horizon = x.Horizon[ks.Layout().KindIn(u.DB)]
+		}
 		c.observe(u, horizon, x.Now)
 		c.plan(u.DB, x.Scopes, x.Now)
 		c.continueClearing(horizon, x.Now)
@@ -292,20 +324,22 @@ func (c *cutoff) observe(u RecordUse, horizon, now int64) {
 
 // plan applies the rule to a database in each scope that contains it.
 func (c *cutoff) plan(db int, scopes []RecordScope, now int64) {
-	var over, short, grows bool
-	var release int64
+	var covered, over, short bool
+	var release, growing, rest int64
 
 	for _, scope := range scopes {
 		own, total, largest := scope.weigh(db)
 		cache := total.Values + total.Records
 		exceeds := own.Records > 0 && (scope.Starved || total.Records > cache/recordShare)
-		over = over || exceeds
+		covered, over = covered || own.Values+own.Records > 0, over || exceeds
 		if !scope.Short || own.Records == 0 {
 			continue
 		}
 
 		short = true
-		grows = grows || own.Values > 0 && own.Growing > cache/2
+		if own.Values > 0 && own.Growing > cache/2 {
+			growing, rest = own.Growing, cache-own.Growing
+		}
 		if !exceeds || own.Parked == 0 || own.OldestRecord == never {
 			continue
 		}
@@ -317,15 +351,18 @@ func (c *cutoff) plan(db int, scopes []RecordScope, now int64) {
 		case own.Records < largest:
 		case scope.Starved && own.OldestRecord+cutoffMargin >= now:
 			c.clearing = true
-		default:
+		case scope.Starved || total.Parked > cache/parkedShare:
 			c.advance(next, now)
 		}
 	}
 
-	c.over.Store(over)
-	c.release.Store(release)
+	// A standalone node plans for one limit at a time.
+	if covered {
+		c.over.Store(over)
+		c.release.Store(release)
+	}
 	if short {
-		c.watchGrowth(grows, now)
+		c.watchGrowth(growing, rest, now)
 	}
 }
 
@@ -335,7 +372,7 @@ func (scope *RecordScope) weigh(db int) (own, total RecordUse, largest int64) {
 		if u.DB == db {
 			own = u
 		}
-		total.Values, total.Records = total.Values+u.Values, total.Records+u.Records
+		total.Values, total.Records, total.Parked = total.Values+u.Values, total.Records+u.Records, total.Parked+u.Parked
 		if u.Parked > 0 {
 			largest = max(largest, u.Records)
 		}
@@ -351,14 +388,15 @@ func (c *cutoff) advance(usedBefore, now int64) {
 }
 
 // watchGrowth clears a database whose tag sets only grow. They are always in use, so no policy would name them
-// before it had evicted every value of every database.
-func (c *cutoff) watchGrowth(grows bool, now int64) {
+// before it had evicted every value of every database. growing is their size if that is over half of the cache, or 0.
+// A large set that leaves the rest of the cache about its size is kept.
+func (c *cutoff) watchGrowth(growing, rest, now int64) {
 	switch {
-	case !grows:
+	case growing == 0:
 		c.growingSince = 0
 	case c.growingSince == 0:
-		c.growingSince = now
-	case now-c.growingSince >= growingFor:
+		c.growingSince, c.growingFrom = now, growing
+	case now-c.growingSince >= growingFor && growing-c.growingFrom > rest/growthShare:
 		c.growingSince, c.clearing = 0, true
 		c.drains.Store(true)
 	}

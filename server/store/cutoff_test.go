@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -91,6 +92,8 @@ type taggedCache struct {
 	now   int64
 	limit int64
 
+	prefix string // of all keys that the methods use
+
 	created, used  map[string]int64 // by key, which starts with "v" or "r" and the digit of its database
 	evictedRecords int
 }
@@ -107,6 +110,10 @@ func newTaggedCache(t *testing.T, limit int64) *taggedCache {
 }
 
 func (c *taggedCache) removed(_ int, key []byte, _ Removal) {
+	key, ours := bytes.CutPrefix(key, []byte(c.prefix))
+	if !ours {
+		return
+	}
 	if key[0] == 'v' {
 		delete(c.created, string(key))
 		return
@@ -131,6 +138,8 @@ func (c *taggedCache) begin(db int, pause int64) {
 			c.t.Fatal("nothing is evictable")
 		}
 	}
+	for c.ks.EvictCrowded(c.now) {
+	}
 	c.ks.EnforceCutoffs(c.now)
 
 	c.db.Select(db)
@@ -142,17 +151,18 @@ func (c *taggedCache) set(n uint64, size int) {
 	if _, exists := c.created[key]; !exists {
 		c.created[key] = c.now
 	}
-	c.db.SetString([]byte(key), make([]byte, size), 0)
+	c.db.SetString([]byte(c.prefix+key), make([]byte, size), 0)
 }
 
 func (c *taggedCache) get(n uint64) bool {
-	_, ok := c.db.Get(fmt.Appendf(nil, "v%d:%d", c.db.Index(), n))
+	_, ok := c.db.Get(fmt.Appendf([]byte(c.prefix), "v%d:%d", c.db.Index(), n))
 	return ok
 }
 
 func (c *taggedCache) tag(n uint64, member string) {
 	key := fmt.Appendf(nil, "r%d:set:%d", c.db.Index(), n)
 	c.used[string(key)] = c.now
+	key = append([]byte(c.prefix), key...)
 
 	var set value.Set
 	limits := value.Limits{Entries: 128, Bytes: 64}
@@ -175,15 +185,16 @@ func (c *taggedCache) checkStamps() {
 			if st == 0 {
 				return
 			}
-			ix := s.ids[e.index()]
-			sum, bound := bytes[ix], ix.oldest
-			sum[st.class()] += s.charge(e)
-			bytes[ix] = sum
 			if st.class() == parkedClass {
 				parked++
 			}
-			if bound.add(st, c.now); bound != ix.oldest && ix.db >= 0 || e.isRecord() != (st.class() != valueClass) {
-				c.t.Fatalf("%s has the stamp %x, and its database the bounds %v", s.key(e), st, ix.oldest)
+			for _, ix := range s.stampIndexes(new([2]*index), e) {
+				sum, bound := bytes[ix], ix.oldest
+				sum[st.class()] += s.charge(e)
+				bytes[ix] = sum
+				if bound.add(st, c.now); bound != ix.oldest && ix.db >= 0 || e.isRecord() != (st.class() != valueClass) {
+					c.t.Fatalf("%s has the stamp %x, and its database the bounds %v", s.key(e), st, ix.oldest)
+				}
 			}
 		})
 		s.eachStamped(func(ix *index) {
@@ -261,6 +272,69 @@ func TestTagSetThatOnlyGrowsStarvesNeitherItsDatabaseNorANeighbour(t *testing.T)
 
 	if c.evictedRecords < 9 || own < steps*9/10 || neighbour < steps*98/100 {
 		t.Errorf("%d and %d hits in %d reads each, and %d evicted records", own, neighbour, steps, c.evictedRecords)
+	}
+}
+
+func TestQuotaOfAPrefixCutsOffOnlyItsOwnValues(t *testing.T) {
+	for name, step := range map[string]func(c *taggedCache, n uint64) (hit bool){
+		"tagged pages": func(c *taggedCache, n uint64) bool {
+			c.tag(n, "member")
+			c.set(n, 200)
+
+			popular := 1<<20 + n%10
+			if c.get(popular) {
+				return true
+			}
+			c.tag(popular, "member")
+			c.set(popular, 200)
+			return false
+		},
+		"only sets": func(c *taggedCache, n uint64) bool { c.tag(n, "member"); return true },
+		"one set":   func(c *taggedCache, n uint64) bool { c.tag(0, fmt.Sprintf("%050d", n)); return true },
+	} {
+		c := newTaggedCache(t, 10_000_000)
+		c.prefix = "q:"
+		c.begin(0, 0)
+		c.db.SetString([]byte("outside"), []byte("v"), 0)
+		c.tag(0, "older than the rule")
+		setPrefix(t, c.db, Prefix{Name: c.prefix, Quota: 50_000})
+
+		const steps = 10_000
+		hits := 0
+		for n := range uint64(steps) {
+			c.begin(0, 100)
+			if step(c, n) {
+				hits++
+			}
+			if n%500 == 0 {
+				c.checkStamps()
+			}
+		}
+
+		// The quota turns over in about 130 steps, in which a cutoff reloads each of the 10 popular pages once.
+		if _, kept := c.db.Get([]byte("outside")); !kept || c.evictedRecords < 5 || hits < steps*90/100 {
+			t.Errorf("%s: the key outside is kept: %v; %d evicted records and %d hits", name, kept, c.evictedRecords, hits)
+		}
+	}
+}
+
+func TestLargeSetInUseCostsNoPopularValue(t *testing.T) {
+	c := newTaggedCache(t, 1_000_000)
+	for c.begin(0, 0); c.ks.PartitionBytes(0) < 600_000; c.begin(0, 1) {
+		c.tag(0, fmt.Sprintf("%0100d", c.now))
+	}
+
+	c.set(0, 100)
+	for i := range uint64(20_000) {
+		c.begin(0, 20)
+		c.tag(0, fmt.Sprint(i/100))
+		c.set(1+i, 500)
+		if i%200 == 0 {
+			c.tag(1+i, "cold")
+		}
+		if !c.get(0) {
+			t.Fatalf("the popular value is gone after %d requests", i)
+		}
 	}
 }
 

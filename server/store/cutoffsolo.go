@@ -1,7 +1,5 @@
 package store
 
-import "github.com/cachedserver/cached/internal/layout"
-
 // A standalone node plans its cutoffs and sweeps within its evictions. In a cluster, package memory does both.
 
 // evictWithCutoffs evicts a key that is due, or else calls evict. g is the group whose quota is short, or nil for
@@ -53,14 +51,16 @@ func (ks *Keyspace) planAlone(g *prefixGroup, now int64, scope RecordScope) {
 
 	x := &c.survey
 	all, asOf := ks.recordUses(x.All[:0], ks.stripes, now)
-	scope.Uses = all
-	for i := range all {
-		if g != nil && all[i].DB == g.database {
-			scope.Uses = all[i : i+1]
-		}
+	c.scoped = append(c.scoped[:0], all...)
+	if scope.Uses = c.scoped; g == nil {
+		scope.Restrict("")
+	} else {
+		scope.Restrict(g.name)
 	}
 	*x = RecordSurvey{Now: now, All: all, Scopes: append(x.Scopes[:0], scope)}
-	x.Horizon[layout.Durable] = Horizon(asOf, now)
+	for kind := range x.Horizon {
+		x.Horizon[kind] = Horizon(asOf, now)
+	}
 	ks.planCutoffs(x)
 
 	if s := ks.firstDue(ks.stripes, FullSweep); s != nil {

@@ -344,7 +344,7 @@ func (db *DB) at(s *stripe, handle uint32) (Value, bool) {
 // access marked. An expired key is absent, but stays for ExpireStep.
 func (db *DB) Get(key []byte) (Value, bool) {
 	s, handle, hash, e := db.lookupEntry(key)
-	if s.ks.CutoffIsUrgent() && handle != 0 && db.v.readsAlone() && s.isCutOff(db.n, handle) {
+	if s.ks.CutoffIsUrgent() && handle != 0 && db.v.readsAlone() && s.isCutOff(handle) {
 		handle = 0
 	}
 	db.v.noteRead(s, db.n, key, handle != 0)

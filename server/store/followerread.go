@@ -41,7 +41,7 @@ func (db *DB) find(s *stripe, hash uint64, key []byte) (uint32, entry) {
 func (db *DB) noteRecord(s *stripe, handle uint32) {
 	f, w := &db.v.follower, &db.v.expiry
 
-	if f.active && f.horizon != 0 && s.mayBeFree(db.n, handle) {
+	if f.active && f.horizon != 0 && s.mayBeFree(handle) {
 		f.deadline = true
 	}
 	if w.committed != 0 && w.only == nil && s.victims[handle] {

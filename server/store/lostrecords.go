@@ -32,7 +32,7 @@ func (s *stripe) noteRecorded(ix *index) {
 func (s *stripe) renoteRecorded() {
 	s.eachStamped(func(ix *index) {
 		ix.recorded = false
-		if b := &ix.stampedBytes; b[recordClass]+b[growingClass]+b[parkedClass] > 0 {
+		if ix.recordBytes() > 0 && ix.home < firstQuota {
 			s.noteRecorded(ix)
 		}
 	})

@@ -124,8 +124,9 @@ func (x *indexStamps) recordBytes() int64 {
 type stripeStamps struct {
 	recording bool // one of its policies has records
 	stamps    *stamps
-	parked    int   // records of parkedClass
-	now       int64 // ms; the time of the latest call, which is 0 during a load
+	quotas    []*index // see quotaIndex
+	parked    int      // records of parkedClass
+	now       int64    // ms; the time of the latest call, which is 0 during a load
 
 	sweepAt uint32 // the handle at which the sweep continues
 	swept   bool   // a sweep has raised the bounds
@@ -198,19 +199,20 @@ func (s *stripe) setStamp(handle uint32, e entry, old, st stamp) {
 	if old == 0 && st == 0 {
 		return
 	}
-	ix := s.ids[e.index()]
 
 	if old == 0 || st == 0 || old.class() != st.class() {
 		size := s.charge(e)
-		s.countStamp(ix, old, -size)
-		s.countStamp(ix, st, size)
+		s.countStamp(e, old, -size)
+		s.countStamp(e, st, size)
 		s.countParked(old, -1)
 		s.countParked(st, 1)
 	}
 	s.stamps.set(handle, st)
 
 	if st != 0 {
-		s.noteStamp(ix, st)
+		for _, ix := range s.stampIndexes(new([2]*index), e) {
+			s.noteStamp(ix, st)
+		}
 	}
 }
 
@@ -223,14 +225,17 @@ func (s *stripe) noteStamp(ix *index, st stamp) {
 
 	if st.class() == valueClass {
 		s.ks.noteValue(ix.home, st.time(now))
-	} else if !ix.recorded {
+	} else if !ix.recorded && ix.home < firstQuota {
 		s.noteRecorded(ix)
 	}
 }
 
 // countStamp accounts for a change in the size of an entry that has a stamp, or may have one.
-func (s *stripe) countStamp(ix *index, st stamp, bytes int64) {
-	if st != 0 {
+func (s *stripe) countStamp(e entry, st stamp, bytes int64) {
+	if st == 0 {
+		return
+	}
+	for _, ix := range s.stampIndexes(new([2]*index), e) {
 		ix.stampedBytes[st.class()] += bytes
 	}
 }
@@ -301,9 +306,5 @@ func (s *stripe) shiftStamps(by int64) {
 	s.now = 0
 
 	// The next sweep finds the exact bounds.
-	for _, ix := range s.ids {
-		if ix != nil {
-			ix.oldest, ix.seen = oldest{}, oldest{}
-		}
-	}
+	s.eachStamped(func(ix *index) { ix.oldest, ix.seen = oldest{}, oldest{} })
 }

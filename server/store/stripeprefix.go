@@ -19,6 +19,9 @@ type stripePrefix struct {
 	direct    bool // its policy uses handles as slots; see prefixPolicy
 	exclusive bool // see Prefix.exclusive
 
+	hasPrefixQuota bool
+	stamps         *index // see quotaIndex
+
 	classBytes // parts of Bytes
 
 	expired int64 // keys, while removals are recorded
@@ -159,6 +162,7 @@ func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 	for i := range all {
 		p := &all[i]
 		h := stripePrefix{PrefixUse: PrefixUse{Name: p.Name}, follow: p.Policy == "", database: noDatabase}
+		h.hasPrefixQuota = p.hasQuota() && !p.forDatabase
 		if p.forDatabase {
 			h.database, h.direct, h.exclusive = p.database, !handlesTaken && p.Policy != noEviction, p.exclusive()
 			handlesTaken = handlesTaken || h.direct
@@ -168,6 +172,7 @@ func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 		if was >= 0 {
 			h.Hits, h.Misses, h.Evicted = old[was].Hits, old[was].Misses, old[was].Evicted
 			h.Keys, h.Bytes, h.classBytes, h.expired = old[was].Keys, old[was].Bytes, old[was].classBytes, old[was].expired
+			h.stamps = old[was].stamps
 		}
 		if p.governs(s.region().kind) {
 			h.group = s.ks.join(p)
@@ -193,6 +198,7 @@ func (s *stripe) newPrefixes(old stripePrefixes) (list stripePrefixes) {
 // belongs to: those that leave another, in their order there; then those that none knew.
 func (s *stripe) reassign(old stripePrefixes) {
 	s.noteTicking()
+	s.quotas = nil
 	known := make([]uint64, s.heap.Handles()/64+1)
 	var moves []uint32
 	leave := func(p eviction.Policy) {
@@ -232,6 +238,7 @@ func (s *stripe) reassign(old stripePrefixes) {
 	if !s.prefixPolicies {
 		s.slots = slots{}
 	}
+	s.countQuotaStamps()
 	s.cold.Store(coldnessUnknown)
 	s.remeasure()
 }
@@ -304,6 +311,7 @@ func (s *stripe) clearPrefixes() {
 		s.resetPolicy(h, sc)
 	}
 	s.noteTicking()
+	s.countQuotaStamps()
 }
 
 // policyBytes is what policies take.

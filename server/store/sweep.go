@@ -1,6 +1,10 @@
 package store
 
-import "github.com/cachedserver/cached/eviction"
+import (
+	"slices"
+
+	"github.com/cachedserver/cached/eviction"
+)
 
 // A sweep is a pass over the stamps of a stripe. It evicts the keys that a cutoff has made due (cutoff.go), and finds
 // the oldest stamps that remain. It reads an entry only if the stamp may be due or the oldest so far.
@@ -69,12 +73,12 @@ func (s *stripe) bounds(ix *index) oldest {
 // sweepBelow returns the times from which a sweep can skip a stamp, whatever its database. due is false if the stripe
 // needs no sweep.
 func (s *stripe) sweepBelow(mode Sweep) (below dueTimes, due bool) {
-	for _, ix := range s.ids {
-		if ix == nil || !ix.stamped || ix.db < 0 {
-			continue
+	s.eachStamped(func(ix *index) {
+		if ix.db < 0 {
+			return
 		}
 
-		times := s.ks.cutoffs.databases[ix.db].dueTimes(mode, s.time())
+		times := s.ks.cutoffOf(ix.db).dueTimes(mode, s.time())
 		due = due || times.any(s.bounds(ix), ix.stampedBytes[growingClass])
 		below.growing = below.growing || times.growing
 		if ix.stampedBytes[valueClass] > 0 {
@@ -83,7 +87,7 @@ func (s *stripe) sweepBelow(mode Sweep) (below dueTimes, due bool) {
 		if ix.recordBytes() > 0 {
 			below.record = max(below.record, times.record, ix.seen.record)
 		}
-	}
+	})
 	return below, due
 }
 
@@ -130,11 +134,13 @@ func (due dueTimes) includes(st stamp, at int64) bool {
 // isDue reports whether the sweep must evict an entry. Otherwise, it adds the stamp to those that the pass has seen.
 func (s *stripe) isDue(handle uint32, st stamp, mode Sweep) bool {
 	e := entry(s.heap.Bytes(handle))
-	ix, now := s.ids[e.index()], s.time()
+	indexes, now := s.stampIndexes(new([2]*index), e), s.time()
+	flushed := indexes[0].db < 0
 
 	switch {
-	case ix.db < 0, s.victims[handle]: // a victim that is spared gets its stamp again
+	case s.victims[handle]: // a victim that is spared gets its stamp again
 		return false
+	case flushed: // a rollback may restore it, and only its database keeps its bounds meanwhile
 	case !s.hasRecords(e): // its policy has changed to noeviction, which visits no key
 		s.setStamp(handle, e, st, 0)
 		return false
@@ -144,18 +150,25 @@ func (s *stripe) isDue(handle uint32, st stamp, mode Sweep) bool {
 	if st.class() != valueClass {
 		at = s.lastUse(st)
 	}
-	if s.ks.cutoffs.databases[ix.db].dueTimes(mode, now).includes(st, at) && !s.isCaptured(e) {
-		return true
+	for _, ix := range indexes {
+		if !flushed && s.ks.cutoffOf(ix.db).dueTimes(mode, now).includes(st, at) && !s.isCaptured(e) {
+			return true
+		}
 	}
 
-	ix.seen.add(st, now)
+	for _, ix := range indexes {
+		ix.seen.add(st, now)
+	}
 	return false
 }
 
+// eachStamped visits the indexes of the databases and quotas that have had a stamp.
 func (s *stripe) eachStamped(visit func(*index)) {
-	for _, ix := range s.ids {
-		if ix != nil && ix.stamped {
-			visit(ix)
+	for _, indexes := range [...][]*index{s.ids, s.quotas} {
+		for _, ix := range indexes {
+			if ix != nil && ix.stamped {
+				visit(ix)
+			}
 		}
 	}
 }
@@ -218,7 +231,7 @@ func (s *stripe) parkRecords(p eviction.Policy) (done bool) {
 		}
 
 		e, st := entry(s.heap.Bytes(handle)), s.stamps.of(handle)
-		if st == 0 || st.class() == valueClass || s.mayEvictRecord(s.ids[e.index()], st) {
+		if st == 0 || st.class() == valueClass || s.mayEvictRecord(e, st) {
 			return true
 		}
 
@@ -229,9 +242,11 @@ func (s *stripe) parkRecords(p eviction.Policy) (done bool) {
 	return false
 }
 
-func (s *stripe) mayEvictRecord(ix *index, st stamp) bool {
-	c := &s.ks.cutoffs.databases[ix.home]
-	return ix.db < 0 || c.over.Load() && s.lastUse(st) < c.freeBefore(s.time())
+func (s *stripe) mayEvictRecord(e entry, st stamp) bool {
+	return slices.ContainsFunc(s.stampIndexes(new([2]*index), e), func(ix *index) bool {
+		c := s.ks.cutoffOf(ix.home)
+		return ix.db < 0 || c.over.Load() && s.lastUse(st) < c.freeBefore(s.time())
+	})
 }
 
 // stripeMeasurement is the last known state of a stripe, for callers that must not wait for its lock.
@@ -256,7 +271,7 @@ func (s *stripe) measureRecords(m *stripeMeasurement, now int64) {
 			return
 		}
 
-		b, bytes, c := s.bounds(ix), &ix.stampedBytes, &s.ks.cutoffs.databases[ix.home]
+		b, bytes, c := s.bounds(ix), &ix.stampedBytes, s.ks.cutoffOf(ix.home)
 		u := RecordUse{DB: ix.home, OldestValue: min(b.value, uncommitted.value, s.oldestVictim(ix, now)), OldestRecord: never,
 			Wanted: c.wanted.Load(), Enforced: c.enforced.Load()}
 		if ix.db >= 0 {
@@ -278,7 +293,7 @@ func (s *stripe) oldestVictim(ix *index, now int64) int64 {
 
 	// order: only the minimum matters
 	for handle := range s.victims {
-		if st := s.stamps.of(handle); st != 0 && entry(s.heap.Bytes(handle)).index() == ix.id {
+		if st := s.stamps.of(handle); st != 0 && slices.Contains(s.stampIndexes(new([2]*index), s.heap.Bytes(handle)), ix) {
 			found.add(st, now)
 		}
 	}
@@ -322,7 +337,7 @@ func (ks *Keyspace) firstDue(part []stripe, mode Sweep) *stripe {
 	for i := range part {
 		m := &ks.cutoffs.measured[part[i].number]
 		for j, u := range m.uses {
-			if ks.cutoffs.databases[u.DB].dueTimes(mode, m.at).any(m.bounds[j], u.Growing) {
+			if ks.cutoffOf(u.DB).dueTimes(mode, m.at).any(m.bounds[j], u.Growing) {
 				return &part[i]
 			}
 		}

@@ -68,7 +68,7 @@ func (pl *Planner) Survey(now int64) *store.RecordSurvey {
 	return x
 }
 
-// scopeOf adds up the partitions under a limit. The quota of a database covers only that database.
+// scopeOf adds up the partitions under a limit.
 func (pl *Planner) scopeOf(l *limit) (scope store.RecordScope) {
 	var parked, others bool
 	for id, p := range pl.parts {
@@ -84,9 +84,7 @@ func (pl *Planner) scopeOf(l *limit) (scope store.RecordScope) {
 		}
 	}
 
-	if db, ok := store.RuleDatabase(l.prefix); ok {
-		scope.Uses = slices.DeleteFunc(scope.Uses, func(u store.RecordUse) bool { return u.DB != db })
-	}
+	scope.Restrict(l.prefix)
 	scope.Short = pl.needsRoom(l)
 	scope.Starved = scope.Short && parked && !others
 	return scope
@@ -132,7 +130,7 @@ func readRecords(d *pack.Reader, partition func(uint64) int) (list []Records) {
 		r := Records{Partition: partition(d.Uvarint()), AsOf: int64(d.Uvarint())}
 		for m := d.Uvarint(); m > 0 && !d.Bad; m-- {
 			r.Uses = append(r.Uses, store.RecordUse{
-				DB: int(uint16(d.Uvarint())), Values: d.Varint(), Records: d.Varint(), Parked: d.Varint(), Growing: d.Varint(),
+				DB: int(uint32(d.Uvarint())), Values: d.Varint(), Records: d.Varint(), Parked: d.Varint(), Growing: d.Varint(),
 				OldestValue: d.Varint(), OldestRecord: d.Varint(), Wanted: d.Varint(), Enforced: d.Varint(),
 			})
 		}
