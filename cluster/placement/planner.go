@@ -74,6 +74,7 @@ type Health struct {
 type Group struct {
 	Leader     NodeID // "" when no leader has been heard of lately
 	Leaderless time.Duration
+	Lapsed     time.Duration // the part of Leaderless in which the controller has heard nobody
 	Epoch      uint64
 	Term       uint64
 	Config     uint64 // index of the configuration, which is committed
@@ -321,7 +322,7 @@ func (pl *planner) group(p int) *Group {
 	}
 	g := &pl.seen.Partitions[p]
 	if part := pl.state.Partitions[p]; g.Epoch != part.Epoch || g.Config < part.Config {
-		return &Group{Leaderless: g.Leaderless, LogEnds: g.LogEnds}
+		return &Group{Leaderless: g.Leaderless, Lapsed: g.Lapsed, LogEnds: g.LogEnds}
 	}
 	return g
 }

@@ -9,7 +9,10 @@ import (
 // reset restarts a leaderless partition empty if the policy allows it.
 func (pl *planner) reset(p int, part *meta.Partition, g *Group) (Step, bool) {
 	seen := pl.seen
-	if part.Cache && pl.evidence(g.Leaderless) >= seen.ResetAfter && pl.lacksVoter(part) {
+
+	// A lapse only extends this long wait, or a busy controller would never finish it. Nodes need time to reconnect afterwards.
+	waited := g.Leaderless-g.Lapsed >= seen.ResetAfter && pl.evidence(g.Leaderless) >= seen.ResetAfter/6
+	if part.Cache && waited && pl.lacksVoter(part) {
 		return pl.closeCache(p, "has waited too long for its replicas")
 	}
 	if part.Cache || seen.ResetAfter == 0 || g.Leaderless < seen.ResetAfter || !pl.state.MayReset(part, seen.Expired) {

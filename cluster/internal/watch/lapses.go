@@ -22,6 +22,7 @@ const (
 type Lapses struct {
 	Since  time.Duration // since the end of the last one, and at least 1 ns; 0 if there has been none
 	Count  int           // within lapseMemory
+	Total  time.Duration // the length of all since the node started
 	Recent bool          // the last one lasts, or other nodes may not have reconnected yet
 }
 
@@ -31,6 +32,7 @@ type lapseWatch struct {
 	checkedAt time.Duration   // 0 before the first check
 	began     time.Duration   // of the last lapse
 	ends      []time.Duration // of the recent lapses; the last one is kept, and grows while it lasts
+	earlier   time.Duration   // the length of all lapses before the last one
 	deaf      bool            // the last check has heard nobody
 }
 
@@ -47,7 +49,7 @@ func (w *Watcher) Lapses() Lapses {
 	}
 
 	end := l.ends[len(l.ends)-1]
-	x := Lapses{Since: max(now-end, 1), Recent: now-end <= min(end-l.began, maxAftermath)}
+	x := Lapses{Since: max(now-end, 1), Total: l.earlier + end - l.began, Recent: now-end <= min(end-l.began, maxAftermath)}
 	if now-end < lapseMemory {
 		x.Count = len(l.ends)
 	}
@@ -82,6 +84,9 @@ func (l *lapseWatch) check(now, silence, shortest time.Duration) {
 	case l.deaf:
 		l.ends[len(l.ends)-1] = now
 	case gap >= shortest:
+		if n := len(l.ends); n > 0 {
+			l.earlier += l.ends[n-1] - l.began
+		}
 		l.ends = slices.DeleteFunc(l.ends, func(end time.Duration) bool { return now-end >= lapseMemory })
 		l.began, l.ends = now-gap, append(l.ends, now)
 	}

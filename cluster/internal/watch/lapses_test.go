@@ -44,4 +44,7 @@ func TestLapsesAreStallsAndSilences(t *testing.T) {
 	run(lapseMemory, false)
 	run(time.Second, true)
 	expect("long afterwards", 1, time.Second)
+	if want := 4*time.Second + 2*tick; l.earlier != want {
+		t.Errorf("the earlier lapses have lasted %s, want %s", l.earlier, want)
+	}
 }
