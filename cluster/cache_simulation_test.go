@@ -118,6 +118,9 @@ func TestSimulatedStallsOfTwoNodesDiscardNoReplica(t *testing.T) {
 		w.stall(victims[1-first].ID(), time.Second+w.upTo(20*time.Second))
 		w.expectOnlyLost(nil)
 
+		// The node that has just returned must first learn whether it was fenced.
+		time.Sleep(5 * time.Second)
+
 		// This wait is shorter than a resync, so the replicas must catch up from the log.
 		nodetest.Eventually(t, resyncTime/2, "the old replicas vote again", func() string {
 			for _, p := range w.partitions() {
