@@ -48,8 +48,16 @@ func TestNeighboursOnThreeNodes(t *testing.T) {
 	threeNodes.run(t, frameworks...)
 }
 
-func TestNeighboursOnSixNodes(t *testing.T) {
+// nightly skips a test in which twenty minutes of the nodes' background work cost several minutes of CPU time.
+func nightly(t *testing.T) {
 	suite.Long(t)
+	if suite.Nightly(0, 1) == 0 {
+		t.Skip("set NIGHTLY=1")
+	}
+}
+
+func TestNeighboursOnSixNodes(t *testing.T) {
+	nightly(t)
 	sixNodes.run(t, frameworks...)
 }
 
@@ -58,12 +66,8 @@ func TestEachApplicationOnOneNode(t *testing.T) {
 	oneNode.runEach(t)
 }
 
-// Twenty minutes of a cluster's background work cost more CPU time than the requests, so these runs are nightly.
 func TestEachApplicationInClusters(t *testing.T) {
-	suite.Long(t)
-	if suite.Nightly(0, 1) == 0 {
-		t.Skip("set NIGHTLY=1")
-	}
+	nightly(t)
 	t.Run("three", threeNodes.runEach)
 	t.Run("six", sixNodes.runEach)
 }
