@@ -50,13 +50,13 @@ func TestNeighboursOnThreeNodes(t *testing.T) {
 
 // nightly skips a test in which twenty minutes of the nodes' background work cost several minutes of CPU time.
 func nightly(t *testing.T) {
-	suite.Long(t)
 	if suite.Nightly(0, 1) == 0 {
 		t.Skip("set NIGHTLY=1")
 	}
 }
 
 func TestNeighboursOnSixNodes(t *testing.T) {
+	suite.Long(t)
 	nightly(t)
 	sixNodes.run(t, frameworks...)
 }
@@ -67,6 +67,7 @@ func TestEachApplicationOnOneNode(t *testing.T) {
 }
 
 func TestEachApplicationInClusters(t *testing.T) {
+	suite.Long(t)
 	nightly(t)
 	t.Run("three", threeNodes.runEach)
 	t.Run("six", sixNodes.runEach)
