@@ -284,6 +284,8 @@ func (m *slowMachine) Restore(p int, r io.Reader) error {
 
 func (*slowMachine) RecordDatabases(int) []int { return nil }
 
+func (*slowMachine) Abandon(int, *meta.State) func(*meta.State) { return nil }
+
 // CleanUp takes a time that differs between partitions.
 func (m *slowMachine) CleanUp(p int, s *meta.State) (done, lost bool) {
 	at, _ := m.cleanedAt.LoadOrStore([2]int{p, s.CacheResets}, time.Now().Add(cleanupTime*time.Duration(p%4)/3))

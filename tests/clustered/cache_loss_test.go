@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cachedserver/cached/cluster"
+	"github.com/cachedserver/cached/internal/test/suite"
 	"github.com/cachedserver/cached/server"
 	"github.com/cachedserver/cached/tests/internal/harness"
 	"github.com/cachedserver/cached/tests/internal/testcluster"
@@ -120,6 +121,20 @@ func (w *sixHosts) lose(nodes ...int) {
 	}
 }
 
+// loseDuringCommit loses the pair while a transaction with its home in the doomed partition is prepared elsewhere.
+func (w *sixHosts) loseDuringCommit(db int, commands string) (began time.Time) {
+	c := w.dial(w.pair[0], db)
+	c.Run(w.t, "MULTI; DEL "+w.keyIn(w.doomed, "page")+"; "+commands)
+
+	// Without its follower, the home can prepare another partition, but cannot commit the decision.
+	began = time.Now()
+	w.Network.Pause(w.id(w.pair[1]))
+	c.Send("EXEC")
+	time.Sleep(50 * time.Millisecond)
+	w.lose(w.pair...)
+	return began
+}
+
 // expectImmediateReplies checks that the other hosts refuse requests for the doomed partition, and serve the rest.
 func (w *sixHosts) expectImmediateReplies() {
 	w.t.Helper()
@@ -129,6 +144,8 @@ func (w *sixHosts) expectImmediateReplies() {
 		{"SET " + lost + " new", "(error) CLUSTERDOWN"},
 		{"MGET " + kept + " " + lost, "(error)"},
 		{"DEL " + kept + " " + lost, "(error) TRYAGAIN"},
+		{"EVAL return(redis.call('GET',ARGV[1])) 1 " + kept + " " + lost, "(error) TRYAGAIN"},
+		{"EVAL return(redis.call('DEL',ARGV[1])) 1 " + w.keyIn(w.above, "page") + " " + lost, "(error) TRYAGAIN"},
 		{"GET " + kept, `"old"`},
 		{"SET " + kept + " old", "OK"},
 	}
@@ -162,18 +179,16 @@ func TestLostCachePartitionTakesOnlyTheKeysThatDependOnIt(t *testing.T) {
 		w.dial(w.witness, counted).Run(t, "INCR "+record)
 		w.dial(w.witness, transacted).Run(t, "MULTI; SADD "+record+" page; SET "+w.keyIn(w.below, "page")+" old; EXEC")
 
-		// Without its follower, the home of a transaction can prepare another partition, but cannot commit the decision.
-		c, changed, deleted := w.dial(w.pair[0], plain), w.keyIn(w.above, "changed"), w.keyIn(w.above, "deleted")
-		c.Run(t, fmt.Sprintf("MSET %s old %s old; MULTI; DEL %s; SET %[1]s new; DEL %[2]s", changed, deleted, w.keyIn(w.doomed, "page")))
-		began := time.Now()
-		w.Network.Pause(w.id(w.pair[1]))
-		c.Send("EXEC")
-		time.Sleep(50 * time.Millisecond)
-		w.lose(w.pair...)
+		c, changed, deleted := w.dial(w.witness, plain), w.keyIn(w.above, "changed"), w.keyIn(w.above, "deleted")
+		c.Run(t, fmt.Sprintf("MSET %s old %s old", changed, deleted))
+		began := w.loseDuringCommit(plain, fmt.Sprintf("SET %s new; DEL %s", changed, deleted))
+
+		// The prepared partition does not wait for the reset.
+		time.Sleep(4 * time.Second)
+		harness.Expect(t, c, "GET "+changed, "(nil)", "GET "+deleted, "(nil)", "SET "+w.keyIn(w.above, "page")+" old EX 3600", "OK")
 
 		time.Sleep(time.Until(began.Add(29 * time.Second)))
 		w.expectImmediateReplies()
-		c = w.dial(w.witness, plain)
 		w.Await("the restart of the lost partition", func() bool { return c.Do(t, "GET "+record) == "(nil)" })
 		t.Logf("the partition serves again after %s", time.Since(began))
 
@@ -186,6 +201,54 @@ func TestLostCachePartitionTakesOnlyTheKeysThatDependOnIt(t *testing.T) {
 		w.fill(tagged)
 		time.Sleep(time.Second)
 		w.expectPages(tagged, func(int) bool { return true })
+	})
+}
+
+// Evicting only the tag set would leave the pages that it may describe.
+func TestLostOutcomeOfANewRecordTakesItsDatabasesValues(t *testing.T) {
+	suite.Long(t)
+	runOnSixHosts(t, func(t *testing.T, w *sixHosts) {
+		w.fill(1)
+		w.fill(2)
+		tag := w.keyIn(w.above, "tag")
+		w.loseDuringCommit(2, "SADD "+tag+" page")
+
+		c := w.dial(w.witness, 2)
+		time.Sleep(29 * time.Second)
+		if got := c.Do(t, "SMEMBERS "+tag); !strings.HasPrefix(got, "(error)") {
+			t.Errorf("the undecided tag set is %s while its pages exist", got)
+		}
+
+		w.Await("the end of the transaction", func() bool { return c.Do(t, "EXISTS "+tag) == "(integer) 0" })
+		w.expectPages(2, func(int) bool { return false })
+		w.expectPages(1, func(p int) bool { return p != w.above && w.hasSurvivor(p) })
+	})
+}
+
+func TestLastOfThreeNodesRefusesCacheRequestsImmediately(t *testing.T) {
+	testcluster.RunVirtual(t, func(t *testing.T, c *testcluster.InProcess) {
+		w := &sixHosts{cacheWorld: startCacheWorld(t, c, 3, 0)}
+		for last := range w.Nodes {
+			w.Await("a healthy cluster", func() bool { return w.Healthy(3) })
+			conn, others := w.dial(last, 1), []cluster.NodeID{w.id((last + 1) % 3), w.id((last + 2) % 3)}
+			harness.Expect(t, conn, "SET page old", "OK")
+			for _, id := range others {
+				w.Network.Pause(id)
+			}
+
+			time.Sleep(2 * time.Second)
+			for _, request := range []string{"GET page", "SET page new"} {
+				began := time.Now()
+				if got, took := conn.Do(t, request), time.Since(began); !strings.HasPrefix(got, "(error) CLUSTERDOWN") || took > 100*time.Millisecond {
+					t.Errorf("node %d answered %s after %s with %s, want CLUSTERDOWN immediately", last, request, took, got)
+				}
+			}
+
+			for _, id := range others {
+				w.Network.Resume(id)
+			}
+			w.Await("the page", func() bool { return conn.Do(t, "GET page") == `"old"` })
+		}
 	})
 }
 

@@ -15,6 +15,9 @@ type dependentMachine interface {
 	// CleanUp continues s.Cache.Cleanup in partition p without waiting, and reports whether it is done. If lost is
 	// true, the partition cannot do it and must be reset too.
 	CleanUp(p int, s *meta.State) (done, lost bool)
+	// Abandon returns nil unless partition p can stop waiting for an unreachable partition. The result does that, and
+	// needs metadata that is at least as new as the call of Abandon.
+	Abandon(p int, s *meta.State) func(*meta.State)
 }
 
 // tendCache is called every heartbeat.
@@ -33,6 +36,10 @@ func (h *Host) tendCache() {
 		}
 		h.AnnounceRecords(r.p, databases, func() {})
 
+		if dependent && s.Feature >= meta.FeatureRelease13 {
+			r.withCurrentMetadata(machine.Abandon(r.p, s))
+		}
+
 		if !slices.Contains(s.Cache.Cleanup.Waiting, r.p) {
 			return
 		}
@@ -47,6 +54,20 @@ func (h *Host) tendCache() {
 			h.metadata.ProposeMeta(meta.Command{Kind: meta.Reset, Cache: true, Partition: r.p, Epoch: r.epoch, At: h.options.Clock.Millis()}, func(error) {})
 		case done:
 			r.finishCleanup(term, s.CacheResets)
+		}
+	})
+}
+
+// withCurrentMetadata calls f, unless it is nil, once this node has applied a new command that changes nothing.
+func (r *replica) withCurrentMetadata(f func(*meta.State)) {
+	if f == nil {
+		return
+	}
+
+	metadata := r.host.metadata
+	metadata.ProposeMeta(meta.Command{Kind: meta.NoteRecords, Partition: r.p, Epoch: r.epoch}, func(err error) {
+		if err == nil {
+			f(metadata.Meta())
 		}
 	})
 }

@@ -18,7 +18,7 @@ type Leaders struct {
 	remote          remoteCalls
 	withoutMajority []atomic.Int32 // by partition, consecutive ticks without a leader or a reachable majority
 	majorityLostAt  []atomic.Int64 // by partition, the first of those ticks, by clock.Steady
-	awaitsCopy      []atomic.Bool  // by partition, whether it is a cache partition whose copies are all unreachable
+	failsSooner     []atomic.Bool  // by partition, whether it is a cache partition that has been founded
 }
 
 // NewLeaders returns the leaders of h's partitions.
@@ -26,7 +26,7 @@ func NewLeaders(h *Host, leads func(p int) bool) *Leaders {
 	n := h.Layout().Limit()
 	return &Leaders{
 		Leads: leads, host: h,
-		withoutMajority: make([]atomic.Int32, n), majorityLostAt: make([]atomic.Int64, n), awaitsCopy: make([]atomic.Bool, n),
+		withoutMajority: make([]atomic.Int32, n), majorityLostAt: make([]atomic.Int64, n), failsSooner: make([]atomic.Bool, n),
 	}
 }
 

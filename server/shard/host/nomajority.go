@@ -43,7 +43,7 @@ func (l *Leaders) FindLeaderless() {
 		}
 		inCache := topo.Layout().KindOf(p) == layout.Cache
 		revivable := reachable > 0 && (topo.Arbitrates || inCache)
-		l.awaitsCopy[p].Store(inCache && !revivable && part.Epoch > 0 && reachesMost())
+		l.failsSooner[p].Store(inCache && part.Epoch > 0)
 		if reachable*2 > voters || revivable && reachesMost() {
 			l.withoutMajority[p].Store(0)
 		} else if l.withoutMajority[p].Add(1) == 1 {
@@ -72,17 +72,17 @@ func (l *Leaders) LacksMajority(p int) bool {
 
 // NoMajority reports whether a partition has lacked a majority for so long that requests fail immediately. That takes
 // two timeouts, so that the requests which arrive during the first one can wait for their whole timeout.
-// A cache partition whose copies are unreachable fails sooner, because its clients can treat an error as a miss.
+// A cache partition fails sooner, because its clients can treat an error as a miss.
 func (l *Leaders) NoMajority(p int) bool {
 	patience := 2 * l.host.Timeout().Milliseconds()
-	if l.awaitsCopy[p].Load() {
+	if l.failsSooner[p].Load() {
 		patience = min(patience, cachePatience)
 	}
 	return l.host.Abandoned() || l.LacksMajority(p) && clock.Steady()-l.majorityLostAt[p].Load() >= patience
 }
 
-// AwaitsCopy reports whether p is a cache partition for which NoMajority holds because its copies are unreachable.
-func (l *Leaders) AwaitsCopy(p int) bool { return l.awaitsCopy[p].Load() && l.NoMajority(p) }
+// AwaitsCopy reports whether p is a cache partition for which NoMajority holds.
+func (l *Leaders) AwaitsCopy(p int) bool { return l.failsSooner[p].Load() && l.NoMajority(p) }
 
 // BlameDisks returns the client's error for a request that has failed with err in partition p. It names the disks
 // as the cause if so many have failed that the partition cannot commit, or cannot elect a leader.

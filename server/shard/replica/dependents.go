@@ -99,8 +99,41 @@ func (r *Replica) releaseAnnounced() {
 	d.held = d.held[n:]
 	d.mu.Unlock()
 
-	for _, x := range ended {
-		completeAll(x.requests, err)
+	complete := func(err error) {
+		for _, x := range ended {
+			completeAll(x.requests, err)
+		}
+	}
+	if err != nil || len(ended) == 0 {
+		complete(err)
+		return
+	}
+
+	// The barrier shows that the announcement has preceded any later leader's term, which Abandon relies on.
+	r.host.Cluster.Barrier(r.p, func(err error) {
+		if err != nil {
+			err = cluster.ErrUnknown
+		}
+		r.host.Go(func() { complete(err) })
+	})
+}
+
+// Abandon returns nil unless a prepared transaction waits for an unreachable cache partition, and changes no records.
+// The result evicts the transaction's keys, which is right for either outcome, and so unlocks this partition. It must
+// be given metadata that includes everything committed before Abandon was called.
+func (r *Replica) Abandon(s *meta.State) func(*meta.State) {
+	x := r.prepared.Load()
+	if x == nil || x.outcome.Load() != nil || !r.shared.homes.Down(x.id) || r.mayChangeRecords(x, s.Partition(r.p)) {
+		return nil
+	}
+
+	term := r.Term()
+	return func(s *meta.State) {
+		// This leader may hold the reply of the prepare for an announcement.
+		local := r.host.Keyspace.RecordDatabases(r.p)
+		if r.Term() == term && (local == nil || s.KnowsRecords(r.p, *local)) && !r.mayChangeRecords(x, s.Partition(r.p)) {
+			r.host.Go(func() { r.logOutcome(x, wire.OutcomeLost) })
+		}
 	}
 }
 
