@@ -15,7 +15,7 @@ func (r *Runner) selects(q request.Call) (db int64, ok bool) {
 		return 0, false
 	}
 	db, ok = protocol.ParseInt(q.Args[1])
-	return db, ok && db >= 0 && db < int64(r.srv.o.Keyspace.Databases()) && (db == 0 || !r.caller.onClusterPort)
+	return db, ok && db >= 0 && db < int64(r.srv.o.Keyspace.Databases())
 }
 
 // NextDB returns the database in which the client's next command will run, given the commands that MULTI has queued.
