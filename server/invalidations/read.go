@@ -124,10 +124,14 @@ func (r *Ring) take(q *Query) (page Page, wake chan struct{}) {
 		return Page{epoch: r.epoch, from: r.last, gap: !q.Fresh}, nil
 	}
 	page = Page{epoch: q.epoch, from: q.from}
+	lastFlush := max(r.flushed[q.db], r.flushed[-1])
 	for page.from < r.last && len(page.changes) < q.most {
 		ch := r.ring[(r.first+int(page.from-oldest))%len(r.ring)]
 		page.from++
-		if q.wants(&ch) {
+
+		// A later flush covers the key, and the database may have had another owner before it.
+		superseded := ch.Kind == Key && page.from < lastFlush
+		if !superseded && q.wants(&ch) {
 			page.changes = append(page.changes, ch)
 		}
 	}

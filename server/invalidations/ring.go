@@ -63,6 +63,8 @@ type Ring struct {
 	wake   chan struct{} // closed at the next entry, if anybody waits
 	idle   *time.Timer   // disarms
 	closed bool
+
+	flushed map[int]uint64 // by database, or -1 for all, the number of its last flush
 }
 
 const (
@@ -73,7 +75,7 @@ const (
 )
 
 // New returns a ring that nobody reads.
-func New(o Options) *Ring { return &Ring{o: o, epoch: o.Epoch} }
+func New(o Options) *Ring { return &Ring{o: o, epoch: o.Epoch, flushed: map[int]uint64{}} }
 
 // Close sends the readers home.
 func (r *Ring) Close() {
@@ -160,6 +162,9 @@ func (r *Ring) Add(ch Change) {
 	r.ring[(r.first+r.n)%len(r.ring)] = ch
 	r.n++
 	r.last++
+	if ch.Kind == All {
+		r.flushed[ch.DB] = r.last
+	}
 	r.bytes += size
 	r.o.Charge(size)
 	r.alert()
