@@ -47,10 +47,12 @@ func Hash(space []byte) uint32 {
 	return max(uint32(xxhash.Sum64(space))>>1, 1)
 }
 
-// Scope describes the tags, functions and connections that a user can reach.
+// Scope describes the tags, functions, connections and databases that a user can reach.
 type Scope struct {
 	Name string // the user's namespace
 	All  bool   // the user has alldbs and no namespace, so it also reaches the other namespaces
+
+	Databases Databases
 }
 
 // Reaches reports whether the scope includes a namespace.

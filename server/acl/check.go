@@ -126,7 +126,7 @@ func keysOf(cmd *command.Command, args [][]byte, buf []command.KeyRef) []command
 }
 
 func (r *Rules) check(s *selector, db int, cmd *command.Command, args [][]byte, keys []command.KeyRef) Denial {
-	if d := s.databases.check(db, cmd, args, r.namespace != ""); d.Denied() {
+	if d := s.databases.check(db, cmd, args, r.namespace != "", r.Databases()); d.Denied() {
 		return d
 	}
 	if !s.mayRun(cmd, args) && !s.flushesCaches(cmd) {

@@ -107,8 +107,8 @@ var acrossDatabases = setOf(
 )
 
 // check returns the denial of a call in database db, if it needs another database. inNamespace reports whether the
-// user has a namespace.
-func (d *databases) check(db int, cmd *command.Command, args [][]byte, inNamespace bool) Denial {
+// user has a namespace. own is needed for channels, whose names are still as the client has sent them.
+func (d *databases) check(db int, cmd *command.Command, args [][]byte, inNamespace bool, own namespace.Databases) Denial {
 	if d.all() {
 		return Denial{}
 	}
@@ -122,7 +122,7 @@ func (d *databases) check(db int, cmd *command.Command, args [][]byte, inNamespa
 		return Denial{Reason: ByDatabase}
 	}
 	if cmd.Channels == command.PublishTo {
-		if named, isEvent := pubsub.EventDatabase(args[1]); isEvent && !d.has(named) {
+		if named, isEvent := pubsub.EventDatabase(args[1]); isEvent && !d.has(own.Stored(named)) {
 			return Denial{ByDatabase, 1}
 		}
 	}
@@ -169,7 +169,15 @@ func (r *Rules) Namespace() string { return r.namespace }
 // Scope returns the namespaces that the user can reach.
 func (r *Rules) Scope() namespace.Scope {
 	all := r.unlimited || r.namespace == "" && r.anyDatabases(func(d *databases) bool { return !d.limited })
-	return namespace.Scope{Name: r.namespace, All: all}
+	return namespace.Scope{Name: r.namespace, All: all, Databases: r.Databases()}
+}
+
+// Databases returns the databases of a user that has a namespace and exactly two of them, and otherwise the zero value.
+func (r *Rules) Databases() namespace.Databases {
+	if listed := r.selectors[0].databases.listed; r.namespace != "" && len(listed) == 2 {
+		return namespace.Databases{State: listed[0], Cache: listed[1]}
+	}
+	return namespace.Databases{}
 }
 
 // MayUse reports whether the user may learn of the keys in a database, for example from notifications.

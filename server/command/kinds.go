@@ -8,27 +8,33 @@ import (
 
 // Databases returns the databases that a call names in its arguments, as far as they are valid numbers.
 func (c *Command) Databases(args [][]byte) (list []int) {
-	var words [][]byte
+	c.EachDatabase(args, func(_, db int) { list = append(list, db) })
+	return list
+}
+
+// EachDatabase visits the results of Databases with their positions in args.
+func (c *Command) EachDatabase(args [][]byte, visit func(position, db int)) {
+	named := func(i int) {
+		if n, err := parseInt32(args[i]); err == "" && n >= 0 {
+			visit(i, n)
+		}
+	}
+
 	switch c.Name {
 	case "SELECT", "SWAPDB":
-		words = args[1:]
+		for i := 1; i < len(args); i++ {
+			named(i)
+		}
 	case "MOVE":
-		words = args[2:]
+		named(2)
 	case "COPY":
 		for i := 3; i+1 < len(args); i++ {
 			if equalFold(args[i], "DB") {
 				i++
-				words = append(words, args[i])
+				named(i)
 			}
 		}
 	}
-
-	for _, word := range words {
-		if n, err := parseInt32(word); err == "" && n >= 0 {
-			list = append(list, n)
-		}
-	}
-	return list
 }
 
 // WrittenDB returns the database in which a call in database db stores data.

@@ -101,10 +101,16 @@ func (f *forms) send(m *Message, to map[*Subscriber]struct{}) (n int) {
 		if isEvent && s.MayUse != nil && !s.MayUse(db) {
 			continue
 		}
-		if !m.keyEvent || s.AcceptsEvent == nil || s.AcceptsEvent(m.origin) {
-			f.sendTo(s.to)
-			n++
+		if m.keyEvent && s.AcceptsEvent != nil && !s.AcceptsEvent(m.origin) {
+			continue
 		}
+
+		own := f
+		if isEvent && s.Shown != nil && s.Shown().Shown(db) != db {
+			own = f.renumbered(s.Shown())
+		}
+		own.sendTo(s.to)
+		n++
 	}
 	return n
 }

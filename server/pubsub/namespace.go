@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"bytes"
+	"fmt"
 	"strconv"
 
 	"github.com/cachedserver/cached/internal/namespace"
@@ -48,8 +49,31 @@ func plain(qualified []byte) []byte {
 	return name
 }
 
+// Renumber changes the database in the name of a notification channel, or in a pattern for such names. It returns
+// other names unchanged.
+func Renumber(name []byte, change func(db int) int) []byte {
+	db, isEvent := EventDatabase(name)
+	if !isEvent || change(db) == db {
+		return name
+	}
+
+	head, rest, _ := bytes.Cut(name, []byte("@"))
+	_, tail, _ := bytes.Cut(rest, []byte("__:"))
+	return fmt.Appendf(nil, "%s@%d__:%s", head, change(db), tail)
+}
+
+// renumbered returns the forms of a notification for a subscriber that has its own numbers for the databases.
+func (f *forms) renumbered(d namespace.Databases) *forms {
+	own := newForms(f.body, f.words[:f.n]...)
+	for i := 1; i < f.n-1; i++ { // the pattern and the channel
+		own.words[i] = Renumber(own.words[i], d.Shown)
+	}
+	return &own
+}
+
 // qualify returns the hub's name for one of the subscriber's names.
 func (s *Subscriber) qualify(k Kind, name string) string {
+	name = string(Renumber([]byte(name), s.Databases.Stored))
 	if k == Patterns {
 		return string(namespace.Qualify(s.Namespace, []byte(name)))
 	}

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+
+	"github.com/cachedserver/cached/internal/namespace"
 )
 
 // Subscriber is a client's subscriptions. The client's own thread changes them; what any
@@ -11,6 +13,13 @@ import (
 type Subscriber struct {
 	// Namespace is the namespace of the names that the methods take and return. It must be set before the first Add.
 	Namespace string
+
+	// Databases gives the databases in those names their stored numbers. It must be set before the first Add.
+	Databases namespace.Databases
+
+	// Shown, if set, returns the numbers that the client expects in messages. It must be set before the first Add,
+	// and is called with locks held.
+	Shown func() namespace.Databases
 
 	// MayUse, if set, selects the databases whose notification channels the client receives. It must be set before
 	// the first Add, and is called with locks held.

@@ -33,7 +33,8 @@ func newAppAddCommand() *cobra.Command {
 		Short: "Create the user and the two databases of an application",
 		Long: `Create a user with a random password, a database for jobs, sessions and locks, and a cache
 database, and print the two URLs. The server keeps only a hash of the password. The user can reach
-no other database, and its channels are separate from those of other applications.
+no other database, and knows its own as 0 and 1. Its channels are separate from those of other
+applications.
 
 The first database has a quota, and its keys are never evicted. The cache shares the free memory
 with the other caches. If the application exists, the command adds whatever it lacks, and keeps its
@@ -50,10 +51,10 @@ password. A cache that is still on disk then starts empty.`,
 			databases = append(databases, int(number(text)))
 		}
 		switch {
-		case !namespace.Valid(c.name):
-			return usageError("the name must have 1 to 64 characters, which can be a-z, 0-9, _, . and -")
-		case databases != nil && (len(databases) != 2 || databases[0] < 1 || databases[0] >= databases[1]):
-			return usageError("--db needs two numbers above 0 in ascending order, such as 2,3")
+		case !namespace.Valid(c.name) || strings.HasPrefix(c.name, "-"):
+			return usageError("the name must have 1 to 64 characters, which can be a-z, 0-9, _, . and -, and must not begin with -")
+		case databases != nil && (len(databases) != 2 || databases[0] < firstAppDatabase || databases[0] >= databases[1]):
+			return usageError("--db needs two numbers above 1 in ascending order, such as 2,3")
 		case c.app.Name != "" && !c.app.IsApplication():
 			return fmt.Errorf("the user %s exists, and is not an application; choose another name", c.name)
 		case c.app.Name != "" && databases != nil && !slices.Equal(databases, c.app.Databases):

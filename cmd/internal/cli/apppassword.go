@@ -7,6 +7,9 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/cachedserver/cached/cluster/meta"
+	"github.com/cachedserver/cached/internal/namespace"
 )
 
 func newAppPasswordCommand() *cobra.Command {
@@ -69,7 +72,12 @@ func (c *appChange) writeURLs(password string) {
 	url := func(db int) string {
 		return fmt.Sprintf("%s://%s:%s@%s/%d", scheme, c.name, cmp.Or(password, "PASSWORD"), c.a.addr, db)
 	}
-	app.Password, app.StateURL, app.CacheURL = password, url(app.StateDB), url(app.CacheDB)
+
+	shown := namespace.Databases{State: app.StateDB, Cache: app.CacheDB}
+	if s := c.all.status; s != nil && s.Feature < meta.FeatureRelease13 { // some nodes know only the stored numbers
+		shown = namespace.Databases{}
+	}
+	app.Password, app.StateURL, app.CacheURL = password, url(shown.Shown(app.StateDB)), url(shown.Shown(app.CacheDB))
 
 	fmt.Fprintf(c.std.out, "  Jobs, sessions and locks: %s\n  Cache:                    %s\n", app.StateURL, app.CacheURL)
 	if password != "" {

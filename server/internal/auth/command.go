@@ -10,6 +10,7 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/admin"
 	"github.com/cachedserver/cached/server/internal/argv"
+	"github.com/cachedserver/cached/server/internal/request"
 )
 
 // Handler runs one ACL command.
@@ -164,7 +165,12 @@ func (h Handler) dryRun(c *engine.Call) {
 		c.Out.Error(err)
 		return
 	}
-	if d := user.Rules().Check(c.DB.Index(), cmd, call); d.Denied() {
+
+	rules := user.Rules()
+	if cmd.Is(command.NamesDatabase) {
+		call = request.Qualify(rules.Scope(), cmd, call)
+	}
+	if d := rules.Check(rules.Databases().Stored(c.DB.Index()), cmd, call); d.Denied() {
 		c.Out.BulkString(d.Explain(user.Name(), cmd, call, true))
 		return
 	}

@@ -38,6 +38,8 @@ type Identity struct {
 	Name, LibName, LibVersion string
 	ClaimedLibrary            string // like LibName, but also set if CLIENT SETINFO was refused
 	User                      *acl.User
+
+	storedNumbers bool // see Caller.NoteDatabase
 }
 
 // Port is the kind of listener that a client has connected to.

@@ -85,6 +85,7 @@ func (h *scriptHost) Refused(cmd *command.Command, text string) {
 
 // Refuse returns an error if the script may not call a command.
 func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
+	args = h.withStoredDatabases(cmd, args)
 	at := Site{Stage: InScript, Call: h.call, Wrote: h.run.Wrote(), NoRoom: h.noRoom && h.changes == 0}
 	if err := h.runner.session.Check(at, cmd, args); err != nil {
 		return err
@@ -96,6 +97,14 @@ func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
 		return h.tx.AdmitQuotas(h.call.DB.Index(), cmd, args)
 	}
 	return nil
+}
+
+// withStoredDatabases returns the arguments that Call will use, as far as permissions depend on them.
+func (h *scriptHost) withStoredDatabases(cmd *command.Command, args [][]byte) [][]byte {
+	if !cmd.Is(command.NamesDatabase) {
+		return args
+	}
+	return request.Qualify(h.runner.caller.Identity().User.Rules().Scope(), cmd, args)
 }
 
 // checkLocks refuses a command that needs keys which the script has not locked.
@@ -232,7 +241,7 @@ func (h *scriptHost) settle(out *protocol.Writer) {
 
 // Allowed is redis.acl_check_cmd.
 func (h *scriptHost) Allowed(cmd *command.Command, args [][]byte) bool {
-	return h.runner.caller.may(h.call.DB.Index(), cmd, args)
+	return h.runner.caller.may(h.call.DB.Index(), cmd, h.withStoredDatabases(cmd, args))
 }
 
 // Log is redis.log.

@@ -121,7 +121,8 @@ func (p *Client) channel(name []byte) []byte {
 	if p.isMaster() {
 		return name
 	}
-	return pubsub.Qualify(p.rules().Namespace(), name)
+	rules := p.rules()
+	return pubsub.Qualify(rules.Namespace(), pubsub.Renumber(name, rules.Databases().Stored))
 }
 
 // Receiver returns the Client as the tracking table sees it.

@@ -32,14 +32,14 @@ func (p *Client) listChannels(c *engine.Call, sharded bool) {
 	}
 	pattern := []byte("*")
 	if len(c.Args) == 3 {
-		pattern = c.Args[2]
+		pattern = pubsub.Renumber(c.Args[2], p.rules().Databases().Stored)
 	}
 	names := p.knownSubscribers(c).Names(sharded, namespace.Qualify(p.rules().Namespace(), pattern))
 	names = slices.DeleteFunc(names, func(name string) bool { return p.hides([]byte(name)) })
 	c.Out.Array(len(names))
 	for _, qualified := range names {
 		_, name := namespace.Split([]byte(qualified))
-		c.Out.Bulk(name)
+		c.Out.Bulk(pubsub.Renumber(name, p.caller.ShownDatabases().Shown))
 	}
 }
 
@@ -47,7 +47,7 @@ func (p *Client) countSubscribers(c *engine.Call, sharded bool) {
 	c.Out.Array(2 * (len(c.Args) - 2))
 	for _, name := range c.Args[2:] {
 		c.Out.Bulk(name)
-		if p.hides(name) {
+		if p.hides(p.channel(name)) {
 			c.Out.Int(0)
 		} else {
 			c.Out.Int(int64(p.knownSubscribers(c).Count(sharded, p.channel(name))))

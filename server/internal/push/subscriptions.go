@@ -48,6 +48,10 @@ func (p *Client) listen(c *engine.Call, w *way) {
 		p.beginHold(true)
 	}
 	for _, name := range c.Args[1:] {
+		if db, isEvent := pubsub.EventDatabase(name); isEvent {
+			p.caller.NoteDatabase(db)
+		}
+
 		name := string(name)
 		count := w.count(subs)
 		if !subs.Listens(w.Kind, name) {
@@ -115,6 +119,7 @@ func (p *Client) subscriptions() *pubsub.Subscriber {
 	if subs == nil || subs.Namespace != space && !p.Subscribed() {
 		subs = p.srv.o.Hub.NewSubscriber(receiver{p})
 		subs.Namespace, subs.MayUse = space, p.MayUse
+		subs.Databases, subs.Shown = p.rules().Databases(), p.caller.ShownDatabases
 		subs.AcceptsEvent, subs.OnGap = p.keyEventFilter(), p.closeForGap
 		p.subs.Store(subs)
 	}

@@ -2,6 +2,7 @@ package request
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/cachedserver/cached/internal/namespace"
 	"github.com/cachedserver/cached/protocol"
@@ -9,9 +10,10 @@ import (
 	"github.com/cachedserver/cached/server/internal/argv"
 )
 
-// HasSharedNames reports whether a command takes tags or the name of a function, which all databases share.
+// HasSharedNames reports whether a command takes tags, the name of a function or the number of a database. These
+// depend on the user.
 func HasSharedNames(cmd *command.Command) bool {
-	return cmd.Is(command.DropsTags) || cmd.Name == "LEASEFILL" || cmd.Name == "FCALL" || cmd.Name == "FCALL_RO"
+	return cmd.Flags&(command.DropsTags|command.NamesDatabase) != 0 || cmd.Name == "LEASEFILL" || cmd.Name == "FCALL" || cmd.Name == "FCALL_RO"
 }
 
 // Qualify returns the arguments of a command that passes HasSharedNames, with these names in their stored form. It must
@@ -24,6 +26,10 @@ func Qualify(scope namespace.Scope, cmd *command.Command, args [][]byte) [][]byt
 	args = slices.Clone(args)
 	var tags [][]byte
 	switch {
+	case cmd.Is(command.NamesDatabase):
+		cmd.EachDatabase(args, func(i, db int) {
+			args[i] = strconv.AppendInt(nil, int64(scope.Databases.Stored(db)), 10)
+		})
 	case cmd.Is(command.DropsTags):
 		tags = args[1:]
 	case cmd.Name == "LEASEFILL":

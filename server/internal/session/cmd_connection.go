@@ -134,8 +134,9 @@ func (s *session) reset(c *engine.Call) {
 	s.push.UnsubscribeAll()
 	s.push.Untrack()
 	s.conn.SetClass(network.Normal)
+	s.caller.Rename(func(who *batch.Identity) { who.Name = "" })
+	s.caller.SetUser(s.srv.auth.Default())
 	s.resetState()
-	s.caller.Rename(func(who *batch.Identity) { who.Name, who.User = "", s.srv.auth.Default() })
 	setReplyProto(c, 2)
 	c.Out.Simple("RESET")
 }

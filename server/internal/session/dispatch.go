@@ -17,7 +17,7 @@ func (s *session) dispatch(l *execContext, args [][]byte) (taken bool) {
 	cmd, err := s.srv.enabled.Resolve(args) // it exists, and has as many arguments as it takes
 	if err == nil {
 		if s.limited() && request.HasSharedNames(cmd) {
-			args = request.Qualify(s.push.Scope(), cmd, args)
+			args = s.qualify(cmd, args)
 		}
 		if s.push.Tracker() != nil {
 			s.push.BeforeCommand(cmd)
@@ -108,6 +108,10 @@ func (s *session) execute(l *execContext, cmd *command.Command, args [][]byte) {
 func (s *session) run(l *execContext, cmd *command.Command, args [][]byte) (done bool) {
 	if cmd.Flags&(command.Admin|command.Empties) != 0 {
 		s.audit(cmd, args)
+		if cmd.FullName() == "prefix|list" && s.renumbers() {
+			command.WritePrefixes(&l.load(cmd, args).Call, s.shownRules())
+			return true
+		}
 		if d, ok := recorder.DescribeFlush(cmd, args, int64(s.caller.DB())); ok {
 			s.srv.recorder.NoteDeletion(s.actor(), d) // beforehand, because a flush that fails may have emptied some partitions
 		}

@@ -110,7 +110,7 @@ func (srv *Service) newSession(c *network.Conn, port batch.Port) *session {
 
 // resetState puts the session in the state of a fresh connection.
 func (s *session) resetState() {
-	s.caller.SetDB(0)
+	s.caller.SetDB(s.user().Rules().Databases().Stored(0))
 	s.caller.SetProto(2)
 	s.age, s.chose = command.Newest, false
 	s.settings.Reset()

@@ -48,7 +48,9 @@ func (s *session) login(c *engine.Call, name, password []byte) error {
 	if !s.srv.auth.Login(authConn{s}, c, string(name), password) {
 		return s.srv.unsure(protocol.ErrWrongPass)
 	}
+
 	s.set(authenticated)
+	c.DB.Select(s.caller.DB()) // for the rest of a transaction
 	return nil
 }
 

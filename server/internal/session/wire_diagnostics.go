@@ -1,11 +1,8 @@
 package session
 
 import (
-	"slices"
-
 	"github.com/cachedserver/cached/cluster"
 	"github.com/cachedserver/cached/protocol"
-	"github.com/cachedserver/cached/server/activity"
 	"github.com/cachedserver/cached/server/engine"
 	"github.com/cachedserver/cached/server/internal/debugcmd"
 	"github.com/cachedserver/cached/server/internal/diagnostics"
@@ -13,7 +10,6 @@ import (
 	"github.com/cachedserver/cached/server/internal/info"
 	"github.com/cachedserver/cached/server/internal/tracing"
 	"github.com/cachedserver/cached/server/slots"
-	"github.com/cachedserver/cached/server/store"
 )
 
 func diagnosticCommands() []local {
@@ -54,24 +50,8 @@ type infoConn struct{ s *session }
 func (c infoConn) Snapshot(set info.Sections, scripted bool) *info.Snapshot {
 	snapshot := c.s.srv.node.Snapshot(set, scripted, c)
 	snapshot.Memory.DatabasePolicy = c.s.srv.ks.DatabasePolicy(c.s.caller.DB())
-	c.hideDatabases(&snapshot.Keyspace)
-	snapshot.Prefixes = slices.DeleteFunc(snapshot.Prefixes, func(p store.PrefixUse) bool {
-		db, ofDatabase := store.RuleDatabase(p.Name)
-		return ofDatabase && !c.s.push.MayUse(db)
-	})
-	snapshot.Databases = slices.DeleteFunc(snapshot.Databases, func(d activity.DatabaseStats) bool { return !c.s.push.MayUse(d.DB) })
+	c.s.showInfo(snapshot)
 	return snapshot
-}
-
-// hideDatabases makes the databases that the user may not use look empty.
-func (c infoConn) hideDatabases(stats *store.Stats) {
-	visible := slices.Clone(stats.Databases) // it may be shared
-	for db := range visible {
-		if !c.s.push.MayUse(db) {
-			clear(visible[db : db+1])
-		}
-	}
-	stats.Databases = visible
 }
 
 func (c infoConn) SeesOneServer() bool    { return c.s.seesOneServer() }
@@ -105,7 +85,7 @@ func (c infoConn) Footprint() *info.Footprint {
 	f := &info.Footprint{
 		Usage: *srv.node.Usage(), Backlog: srv.replicas.BacklogBytes(), ClientBuffers: srv.clientBytes(), Connections: srv.net.Len(),
 	}
-	c.hideDatabases(&f.Keyspace)
+	c.s.showKeyspace(&f.Keyspace)
 	return f
 }
 
