@@ -142,7 +142,7 @@ func (tx *Tx) coverEffects(c *Call) bool {
 // Attempt returns the batch's attempt, which its calls must share.
 func (tx *Tx) Attempt() *command.Attempt { return &tx.batch.Attempt }
 
-// Refuse rolls back a speculative batch that has run out of memory, and makes err its result.
+// Refuse rolls back a speculative batch that has exceeded a limit, and makes err its result.
 func (tx *Tx) Refuse(err error) {
 	if b := tx.batch; b.TooLong == 0 {
 		b.TooLong, b.OverBudget = max(int(tx.effectBytes()), 1), err

@@ -13,6 +13,7 @@ import (
 var (
 	errKilled  = errors.New("Script killed by user with SCRIPT KILL...")
 	errSteps   = errors.New("Script exceeded the Lua instruction limit (check for an endless loop)")
+	errTime    = errors.New("Script exceeded busy-reply-threshold, and was stopped because other applications share this server")
 	errUnwound = errors.New("the script will run again with more memory")
 	errMemory  = errors.New("not enough memory")
 )

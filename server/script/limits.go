@@ -5,6 +5,7 @@ import (
 	"math"
 	"runtime/metrics"
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/server/command"
 	"github.com/cachedserver/cached/server/reserve"
@@ -16,6 +17,9 @@ type Limits struct {
 	Steps  int64 // instructions; 0: maxSteps
 	Memory int64 // bytes by which the Go heap may grow; 0: maxGrowth
 	Text   int   // longest string, bytes; 0: maxText
+
+	// Until is the time, by Run.Clock, at which the script is ended even if it has written; 0: never.
+	Until time.Duration
 
 	// Reply limits the bytes of the result, without its longest string; 0: no limit. Held of
 	// them are used by earlier replies of the same transaction.
@@ -76,6 +80,10 @@ func (b *budget) Steps(spent int64) (more int64, err error) {
 	r := b.run
 	if r.killed() {
 		return 0, errKilled
+	}
+	if r.Limits.Until > 0 && r.Clock() > r.Limits.Until {
+		r.timedOut = true
+		return 0, errTime
 	}
 	if b.steps > r.Limits.Steps {
 		return 0, errSteps

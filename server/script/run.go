@@ -50,6 +50,7 @@ type Run struct {
 
 	replyUnused bool
 	outOfMemory bool
+	timedOut    bool
 	long        bool
 	function    bool // a library's function, not a script
 	stateful    bool // its library has variables
@@ -87,6 +88,16 @@ func (r *Run) Wrote() bool { return r.state.Load() == wrote }
 func (r *Run) Kill() (ok bool) {
 	return r.state.CompareAndSwap(harmless, killedByUser) || r.killed()
 }
+
+// KillWriter is Kill for a host that rolls back the writes of a script that has been Interrupted.
+func (r *Run) KillWriter() {
+	if !r.Kill() {
+		r.state.CompareAndSwap(wrote, killedByUser)
+	}
+}
+
+// Interrupted reports whether the script has been killed, or has reached Limits.Until.
+func (r *Run) Interrupted() bool { return r.timedOut || r.state.Load() == killedByUser }
 
 // Abort ends the script from another goroutine whatever it has done: the node
 // closes.

@@ -60,7 +60,7 @@ func newVM(table *command.Table, version string) *VM {
 
 // begin makes the VM ready for a run.
 func (vm *VM) begin(r *Run) {
-	r.Limits = r.Limits.full()
+	r.Limits, r.timedOut = r.Limits.full(), false
 	vm.run, vm.resp = r, 2
 	vm.rand = command.NewRand(r.Seed)
 	vm.budget.begin(r)

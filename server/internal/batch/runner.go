@@ -2,6 +2,7 @@ package batch
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/cachedserver/cached/server/broadcast"
 	"github.com/cachedserver/cached/server/command"
@@ -18,6 +19,7 @@ type Runner struct {
 
 	tx         atomic.Pointer[Transaction] // what WATCH and MULTI began
 	execTx     *engine.Tx                  // the EXEC that is running
+	scriptsEnd time.Duration               // the deadline of its scripts; 0 until the first one starts
 	undeclared *undeclaredReads            // nil unless the current command runs tracked scripts in a cluster
 	execLen    atomic.Int32                // 1 + how many commands the running EXEC has; 0: none runs
 }

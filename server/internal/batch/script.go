@@ -140,6 +140,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	if h.running != nil {
 		h.running.MarkStarted()
 		defer h.running.MarkFinished()
+		h.run.Limits.Until = h.deadline()
 	}
 	defer h.recordRun(tx, stats.Nanotime(), tx.LockWait())
 	if h.runner.execTx == nil {
@@ -161,7 +162,7 @@ func (h *scriptHost) body(tx *engine.Tx) {
 	}
 	if out.Errors() != failures && !tx.Attempt().Unwound() {
 		h.settle(out)
-		if tx.Speculative() && h.changes != 0 && h.ranOutOfMemory(out) {
+		if tx.Speculative() && h.changes != 0 && (h.ranOutOfMemory(out) || h.run.Interrupted()) {
 			tx.Refuse(protocol.Error(out.LastError()))
 		}
 	}
@@ -171,6 +172,20 @@ func (h *scriptHost) body(tx *engine.Tx) {
 			srv.o.Scripts.MarkTorn() // prevents the final snapshot
 		}
 	}
+}
+
+// deadline returns when the script must end, or 0. Only the scripts of users who are confined to some databases have
+// one, because they cannot run SCRIPT KILL. The scripts of a transaction share it.
+func (h *scriptHost) deadline() time.Duration {
+	r := h.runner
+	if r.caller.Identity().User.Rules().MayUseAll() {
+		return 0
+	}
+
+	if r.execTx == nil || r.scriptsEnd == 0 {
+		r.scriptsEnd = r.srv.o.Scripts.Deadline()
+	}
+	return r.scriptsEnd
 }
 
 // recordRun records the duration of the run that has just ended. lockWait is tx.LockWait from its start.

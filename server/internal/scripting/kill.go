@@ -23,6 +23,9 @@ func (s *Scheduler) kill(function bool) error {
 			err = ErrBusyFunction
 		case r.Function != function:
 			err = protocol.ErrBusy
+		case s.o.Clustered:
+			r.Run.KillWriter()
+			err = nil
 		case !r.Run.Kill():
 			return ErrUnkillable
 		default:

@@ -138,6 +138,16 @@ func BusyThreshold(cfg *config.Config) time.Duration {
 	return cfg.Duration("busy-reply-threshold", time.Millisecond)
 }
 
+// Deadline returns the value of script.Limits.Until for an application's request that starts now. It leaves a tenth
+// of busy-reply-threshold for the rollback, so that the waiting clients get no BUSY.
+func (s *Scheduler) Deadline() time.Duration {
+	threshold := BusyThreshold(s.o.Config)
+	if threshold == 0 {
+		return 0
+	}
+	return s.clock() + threshold - threshold/10
+}
+
 // Begin registers a script that is about to run on a worker. The caller must call End.
 func (s *Scheduler) Begin(r *Execution) {
 	threshold := BusyThreshold(s.o.Config)
