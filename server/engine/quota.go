@@ -43,7 +43,7 @@ func (e *Engine) AddQuotaNeeds(needs []QuotaNeed, home, db int, cmd *command.Com
 	switch {
 	case !e.ks.Bounded():
 		return needs
-	case movesData(cmd): // only a destination under another rule grows, so workers can still drain a full queue
+	case MovesData(cmd): // only a destination under another rule grows, so workers can still drain a full queue
 		counted = append(counted, e.ks.QuotaPrefix(home, db, args[cmd.Keys[0].Index]))
 	case !cmd.Is(command.DenyOOM) && cmd.Group != "scripting":
 		return needs
@@ -68,8 +68,8 @@ func (e *Engine) AddQuotaNeeds(needs []QuotaNeed, home, db int, cmd *command.Com
 	return needs
 }
 
-// movesData reports whether a command moves data from its first key to its second, like RENAME, or to another database.
-func movesData(cmd *command.Command) bool {
+// MovesData reports whether a command moves data from its first key to its second, like RENAME, or to another database.
+func MovesData(cmd *command.Command) bool {
 	return cmd.Run != nil && len(cmd.Keys) == 2 && cmd.Keys[0].Flags&command.Delete != 0 || cmd.Name == "MOVE"
 }
 
@@ -102,4 +102,19 @@ func (tx *Tx) AdmitQuotas(db int, cmd *command.Command, args [][]byte) error {
 		tx.admitted = append(tx.admitted, n.Prefix)
 	}
 	return nil
+}
+
+// OverdrawnQuota returns the rule whose margin a write of a script would exceed with the given number of bytes, or "".
+// See store.Keyspace.Overdraws.
+func (tx *Tx) OverdrawnQuota(db int, cmd *command.Command, args [][]byte, bytes int64, settled bool) (prefix string) {
+	ks := tx.engine.ks
+	db = cmd.WrittenDB(db, args)
+
+	cmd.EachWritten(args, func(key []byte) bool {
+		if name := ks.QuotaPrefix(tx.batch.Home, db, key); name != "" && ks.Overdraws(name, db, key, bytes, settled) {
+			prefix = name
+		}
+		return prefix == ""
+	})
+	return prefix
 }

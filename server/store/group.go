@@ -31,6 +31,8 @@ type prefixGroup struct {
 	refused  atomic.Int64 // writes that found no room
 	parts    []part       // by stripe
 	pool     pool         // the group alone
+
+	lowestExcess atomic.Pointer[lowestExcess] // nil until a script has written
 }
 
 // part is a stripe's part in a group.

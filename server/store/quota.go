@@ -131,10 +131,7 @@ func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name 
 	if g == nil {
 		return Fits, ""
 	}
-	limit, held := ks.quotaOf(g), g.bytes.Load()
-	if p := ks.stripes[stripe].partition(); ks.layout.Partitioned() {
-		held = ks.bytesIn(g, p) + g.parts[ks.firstStripe(p)].elsewhere.Load()
-	}
+	limit, held := ks.quotaOf(g), ks.heldBy(g, stripe)
 	switch sc := ks.schemeOf(g); {
 	case limit == 0 || held+bytes <= limit:
 		return Fits, g.name
@@ -144,6 +141,14 @@ func (ks *Keyspace) fit(g *prefixGroup, stripe int, bytes int64) (fit Fit, name 
 		return Full, g.name
 	}
 	return Crowded, g.name
+}
+
+// heldBy returns the bytes that count against the quota of a group, as the partition of a stripe knows them.
+func (ks *Keyspace) heldBy(g *prefixGroup, stripe int) int64 {
+	if p := ks.stripes[stripe].partition(); ks.layout.Partitioned() {
+		return ks.bytesIn(g, p) + g.parts[ks.firstStripe(p)].elsewhere.Load()
+	}
+	return g.bytes.Load()
 }
 
 // CannotFit returns the prefix of a key of the given size if its quota does not let the key grow by

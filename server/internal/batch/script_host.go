@@ -93,8 +93,8 @@ func (h *scriptHost) Refuse(cmd *command.Command, args [][]byte) error {
 	if err := h.checkLocks(cmd, args); err != nil {
 		return err
 	}
-	if h.tx != nil && h.changes == 0 && h.runner.srv.o.Keyspace.Bounded() {
-		return h.tx.AdmitQuotas(h.call.DB.Index(), cmd, args)
+	if h.tx != nil && h.runner.srv.o.Keyspace.Bounded() {
+		return h.checkQuotas(cmd, args)
 	}
 	return nil
 }
