@@ -42,6 +42,12 @@ const (
 	maxEvalBytes   = 32 << 20
 )
 
+// These are the limits of HasRoomToKeep. A cluster stores such scripts in its metadata.
+const (
+	maxKeptScripts = 2000
+	maxKeptBytes   = 8 << 20
+)
+
 // cache holds the scripts by name.
 type cache struct {
 	mu     sync.RWMutex
@@ -110,6 +116,16 @@ func (it *Interpreter) FindBody(body []byte) *Script {
 
 // Load compiles a script that is to stay until Flush.
 func (it *Interpreter) Load(body string) (*Script, error) { return it.load(body, true) }
+
+// HasRoomToKeep reports whether the scripts that stay until Flush, and one more of the given size, are within their limits.
+func (it *Interpreter) HasRoomToKeep(bytes int) bool {
+	c := &it.scripts
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+
+	limit := min(cmp.Or(c.limit, maxEvalBytes), maxKeptBytes)
+	return len(c.byName)-c.order.Len() < maxKeptScripts && c.total-c.bytes+bytes <= limit
+}
 
 // Eval compiles a script that is kept as long as it is used more than others.
 func (it *Interpreter) Eval(body []byte) (*Script, error) { return it.load(string(body), false) }

@@ -20,6 +20,7 @@ const (
 	errFuncFlushMode   = protocol.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	errNoLibraryName   = protocol.Error("ERR library name argument was not given")
 	errRestorePolicy   = protocol.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
+	errNamespaceCode   = protocol.Error("ERR the function libraries of an application cannot exceed 1 MiB; first remove one with FUNCTION DELETE")
 	errNotFunction     = protocol.Error("ERR given type is not a function")
 )
 

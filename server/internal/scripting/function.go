@@ -3,6 +3,7 @@ package scripting
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -88,6 +89,9 @@ func (h Handler) functionLoad(c *engine.Call) {
 	}
 	scope, name := h.Conn.Scope(), ""
 	code, err := script.StoredCode(scope, string(c.Args[last]))
+	if err == nil {
+		err = h.checkSize([]string{code}, false)
+	}
 	if err == nil {
 		name, err = h.Catalog.LoadLibrary(code, mode)
 	}
@@ -290,8 +294,36 @@ func (h Handler) restore(codes []string, mode script.Mode, flush bool) (err erro
 			return err
 		}
 	}
+	if err := h.checkSize(codes, flush); err != nil {
+		return err
+	}
 	if flush && !scope.All {
 		return h.Catalog.ReplaceLibraries(scope.Name, codes)
 	}
 	return h.Catalog.RestoreLibraries(codes, mode, flush)
+}
+
+// maxNamespaceCode limits the bytes of source code in the libraries of one namespace.
+const maxNamespaceCode = 1 << 20
+
+// checkSize refuses new libraries that would exceed maxNamespaceCode. With flush, they replace the existing ones.
+func (h Handler) checkSize(codes []string, flush bool) error {
+	scope, bytes := h.Conn.Scope(), 0
+	if scope.Name == "" {
+		return nil
+	}
+
+	for _, code := range codes {
+		bytes += len(code)
+	}
+	for _, lib := range h.Scheduler.LibrariesIn(scope) {
+		if !flush && !slices.Contains(codes, lib.Code) {
+			bytes += len(lib.Code)
+		}
+	}
+
+	if bytes > maxNamespaceCode {
+		return errNamespaceCode
+	}
+	return nil
 }

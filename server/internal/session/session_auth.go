@@ -48,10 +48,39 @@ func (s *session) login(c *engine.Call, name, password []byte) error {
 	if !s.srv.auth.Login(authConn{s}, c, string(name), password) {
 		return s.srv.unsure(protocol.ErrWrongPass)
 	}
+	if s.takesLastConnections() {
+		s.set(closing)
+		s.conn.CloseAfterFlush()
+		return protocol.ErrMaxClients
+	}
 
 	s.set(authenticated)
 	c.DB.Select(s.caller.DB()) // for the rest of a transaction
 	return nil
+}
+
+// lastConnectionsDivisor gives the share of maxclients that no application can fill by itself.
+const lastConnectionsDivisor = 10
+
+// takesLastConnections reports whether the node is nearly full, and the session's user is confined to some databases
+// and has more connections than are free.
+func (s *session) takesLastConnections() bool {
+	if s.user().Rules().MayUseAll() {
+		return false
+	}
+
+	limit := int(s.srv.config.Int("maxclients"))
+	free, own := limit-s.srv.net.Len(), 0
+	if free > limit/lastConnectionsDivisor {
+		return false
+	}
+
+	for _, other := range s.srv.sessions() {
+		if other != s && other.user() == s.user() {
+			own++
+		}
+	}
+	return own > free
 }
 
 // loginByCertificate authenticates a new session if its TLS certificate names a user.
