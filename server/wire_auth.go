@@ -12,6 +12,7 @@ import (
 func (srv *Server) openAuth() (err error) {
 	srv.auth, err = auth.New(auth.Options{
 		Config: srv.config, Table: srv.table, Keys: srv.encryption, Sessions: authSessions{srv}, Logger: srv.logger, Now: srv.Now,
+		HasRule: func(db int) bool { return srv.ks.DatabasePolicy(db) != "" },
 	})
 	return err
 }

@@ -75,6 +75,9 @@ func (r *Rules) Open() bool { return r.nopass && r.enabled }
 // NoPassword says that any password is as good as another.
 func (r *Rules) NoPassword() bool { return r.nopass }
 
+// HasPassword reports whether any password is valid for the user while it is enabled.
+func (r *Rules) HasPassword() bool { return r.nopass || len(r.passwords) > 0 }
+
 // Enabled says that clients may become this user.
 func (r *Rules) Enabled() bool { return r.enabled }
 

@@ -27,6 +27,7 @@ type Options struct {
 	Sessions Sessions
 	Logger   *slog.Logger
 	Now      func() time.Time
+	HasRule  func(db int) bool // reports whether a database has a rule from PREFIX SETDB
 }
 
 // Keys provides the encryption keys of the ACL file.
@@ -57,6 +58,7 @@ type Authority struct {
 	sessions Sessions
 	logger   *slog.Logger
 	now      func() time.Time
+	hasRule  func(db int) bool
 
 	users       *acl.Users
 	defaultUser *acl.User             // its rules change, but the pointer does not
@@ -80,7 +82,7 @@ func New(o Options) (*Authority, error) {
 		return nil, err
 	}
 	a := &Authority{
-		config: o.Config, table: o.Table, keys: o.Keys, sessions: o.Sessions, logger: o.Logger, now: o.Now,
+		config: o.Config, table: o.Table, keys: o.Keys, sessions: o.Sessions, logger: o.Logger, now: o.Now, hasRule: o.HasRule,
 		users: users, defaultUser: users.Default(), configured: rulesByName(users),
 	}
 	a.denials.SetMax(int(o.Config.Int("acllog-max-len")))

@@ -28,7 +28,7 @@ func (a *Authority) setUser(to Committer, name string, rules []string) error {
 		if _, err := trial.Set(name, rules); err != nil {
 			return nil, errInvalidChange(err)
 		}
-		return Change{name: trial.Lookup(name).Rules().Describe()}, nil
+		return a.keepOwners(Change{name: trial.Lookup(name).Rules().Describe()}), nil
 	})
 }
 
@@ -45,7 +45,7 @@ func (a *Authority) deleteUsers(to Committer, caller Session, names []string) (n
 			}
 		}
 		n = len(change)
-		return change, nil
+		return a.keepOwners(change), nil
 	})
 	return n, err
 }
@@ -64,7 +64,7 @@ func (a *Authority) loadFile(to Committer, caller Session, path string) error {
 		for _, u := range loaded.List() {
 			change[u.Name()] = u.Rules().Describe()
 		}
-		return change, nil
+		return a.keepOwners(change), nil
 	})
 }
 
@@ -87,6 +87,6 @@ func (a *Authority) Apply(change Change, caller Session) {
 	if err != nil {
 		a.logger.Error("ignoring an ACL change that this node cannot apply", "err", err)
 	}
-	a.disconnect(result.Gone, caller)
+	a.disconnect(append(result.Gone, revokedOwners(result.Changed)...), caller)
 	a.enforce(result.Changed, a.now().UnixMilli())
 }
