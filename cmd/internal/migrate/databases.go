@@ -152,7 +152,8 @@ func (a *attempt) readUsers() (from, to []load.User, err error) {
 }
 
 // checkOwners refuses a migration of all databases if the target has an application that the source lacks. It would
-// flush that application's databases, or fill them with other keys.
+// flush that application's databases, or fill them with other keys. It also refuses the reverse, which would leave
+// an application without a login, and its keys open to other users.
 func (a *attempt) checkOwners() error {
 	if a.partial() || a.claimed || !a.target.isCached() {
 		return nil
@@ -164,7 +165,17 @@ func (a *attempt) checkOwners() error {
 				u.Name, retention.NameDatabases(u.Databases), u.StateDB())
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+
+	for _, u := range slices.DeleteFunc(from, func(u load.User) bool { return !u.IsApplication() }) {
+		if load.Owner(to, u.StateDB()) != u.Name {
+			return permanent("the source has the application %s, but the target does not. First run cached app add %[1]s --db %d,%d on the target, or choose the databases with --db",
+				u.Name, u.StateDB(), u.CacheDB())
+		}
+	}
+	return nil
 }
 
 // addSharedFunction replays a FUNCTION command without changing the libraries of other applications.
