@@ -3,7 +3,6 @@ package scripting
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -313,11 +312,16 @@ func (h Handler) checkSize(codes []string, flush bool) error {
 		return nil
 	}
 
+	// The first line has the name, so it shows which libraries would be replaced.
+	replaced := map[string]bool{}
 	for _, code := range codes {
+		header, _, _ := strings.Cut(code, "\n")
+		replaced[header] = true
 		bytes += len(code)
 	}
-	for _, lib := range h.Scheduler.LibrariesIn(scope) {
-		if !flush && !slices.Contains(codes, lib.Code) {
+	for _, lib := range h.Scheduler.Libraries() {
+		header, _, _ := strings.Cut(lib.Code, "\n")
+		if lib.Namespace == scope.Name && !flush && !replaced[header] {
 			bytes += len(lib.Code)
 		}
 	}
