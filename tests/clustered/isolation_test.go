@@ -99,14 +99,14 @@ func TestApplicationsAreIsolated(t *testing.T) {
 
 				a.add()
 				for _, check := range []func(){
-					a.keys, a.prefixRules, a.channels, a.events, a.tags, a.tracking, a.functions, a.reports,
+					a.keys, a.numbers, a.prefixRules, a.channels, a.events, a.tags, a.tracking, a.functions, a.reports, a.feed, a.quota, a.ownership,
 				} {
 					a.send(a.admin, "FLUSHALL")
 					check()
 				}
 				for _, node := range c.Nodes {
-					a.expect(harness.DialWire(t, node.AddrCluster()), "AUTH shop pw", "OK", "GET k", deniedDatabase,
-						"SELECT 4", deniedDatabase, "SELECT 2", "OK")
+					a.expect(harness.DialWire(t, node.AddrCluster()), "AUTH shop pw", "OK", "SELECT 4", deniedDatabase, "SELECT 2", "OK")
+					a.expect(harness.DialWire(t, node.AddrCluster()), "AUTH wide pw", "OK", "MULTI", "OK", "SELECT 3", "QUEUED", "DBSIZE", "QUEUED")
 
 					// The HTTP port asks these questions.
 					may := node.RightsOf("127.0.0.1:1", "wide", "pw")
@@ -136,16 +136,17 @@ func (a *tenants) add() {
 func (a *tenants) keys() {
 	const scripted = "(error) ERR ACL failure in script: No permissions to access database..."
 	a.send(a.dial("app", 0), "SET k secret")
+	a.send(a.admin, "ACL SETUSER blind on >pw ~* +@all db=2")
 	for _, addr := range a.addrs {
 		a.expect(harness.DialWire(a.t, addr),
-			"HELLO 2 AUTH shop pw SETNAME web", "1) server...", "CLIENT SETINFO LIB-NAME x", "OK", "PING", "PONG", "INFO server", "# Server...",
+			"HELLO 2 AUTH blind pw SETNAME web", "1) server...", "CLIENT SETINFO LIB-NAME x", "OK", "PING", "PONG", "INFO server", "# Server...",
 			"GET k", deniedDatabase, "KEYS *", deniedDatabase, "MOVE k 2", deniedDatabase, "EVAL return(1) 0", deniedDatabase,
 			"INVALIDATIONS", deniedDatabase, "LEASE k", deniedDatabase,
-			"MULTI", "OK", "SELECT 2", "QUEUED", "SET k own", "QUEUED", "EXEC", "1) OK...",
-			"COPY k k DB 0 REPLACE", deniedDatabase, "MOVE k 4", deniedDatabase,
-			"EVAL redis.call('SELECT',0)return(redis.call('GET','k')) 1 k", scripted,
-			"EVAL return(redis.call('COPY','k','k','DB',0,'REPLACE')) 1 k", scripted,
-			"MULTI", "OK", "SELECT 0", deniedDatabase, "EXEC", "(error) EXECABORT...", "GET k", "own")
+			"MULTI", "OK", "SELECT 2", "QUEUED", "SET k own", "QUEUED", "EXEC", "1) OK...", "AUTH shop pw", "OK",
+			"COPY k k DB 4 REPLACE", deniedDatabase, "MOVE k 4", deniedDatabase,
+			"EVAL redis.call('SELECT',4)return(redis.call('GET','k')) 1 k", scripted,
+			"EVAL return(redis.call('COPY','k','k','DB',4,'REPLACE')) 1 k", scripted,
+			"MULTI", "OK", "SELECT 4", deniedDatabase, "EXEC", "(error) EXECABORT...", "GET k", "own")
 	}
 	a.expect(a.admin, "GET k", "secret")
 	a.expectOnly(a.admin, "ACL LOG 1", "database")
@@ -205,7 +206,7 @@ func (a *tenants) events() {
 	app, shop := a.dial("app", 0), a.dial("shop", 2)
 	a.send(app, "CONFIG SET notify-keyspace-events Egx")
 	a.expect(shop, "CONFIG SET notify-keyspace-events E", "OK", "CONFIG GET notify-keyspace-events", "1) notify-keyspace-events\n2) gxE",
-		"CONFIG SET maxmemory 1", "(error) NOPERM...", "PUBLISH __keyevent@0__:del forged", deniedDatabase)
+		"CONFIG SET maxmemory 1", "(error) NOPERM...", "PUBLISH __keyevent@4__:del forged", deniedDatabase)
 
 	listen := func(user string, db int) *harness.Wire {
 		w := a.dial(user, db)
@@ -213,10 +214,18 @@ func (a *tenants) events() {
 		return w
 	}
 	shopEvents, appEvents := listen("shop", 2), listen("app", 0)
+	renumbered := a.dial("shop", 0)
+	a.send(renumbered, "SUBSCRIBE __keyevent@0__:del;PSUBSCRIBE __key*@1__:*")
 	a.send(app, "SET a 1;DEL a")
 	a.send(shop, "SET s 1;DEL s")
+	a.expectPushed(renumbered, "message __keyevent@0__:del s")
 	a.expectPushed(shopEvents, "message __keyevent@2__:del s pmessage __key* __keyevent@2__:del s")
 	a.expectPushed(appEvents, "pmessage __key* __keyevent@0__:del a")
+
+	a.send(a.dial("app", 1), "SET foreign 1;DEL foreign")
+	a.send(a.dial("shop", 1), "SET page 1;DEL page;PUBLISH __keyevent@0__:del own")
+	a.expectPushed(renumbered, "pmessage __key*@1__:* __keyevent@1__:del page message __keyevent@0__:del own")
+	a.expectPushed(appEvents, "pmessage __key* __keyevent@1__:del foreign")
 	a.admin.DoArgs(a.t, "CONFIG", "SET", "notify-keyspace-events", "")
 }
 

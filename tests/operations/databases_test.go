@@ -148,6 +148,11 @@ func TestImportAndMigrationEnterAnApplicationOnlyByChoice(t *testing.T) {
 	}
 	harness.Expect(t, w, "EXISTS session", "(integer) 1", "EXISTS foreign", "(integer) 0")
 	expectOutput(t, n, command+" --db 2", "1 keys imported")
+
+	// The keys of an application must not arrive without it.
+	if exit, out := tool(t, "migrate", "--from", n.Addr(), "--to", p.Addr, "--scan", "--flush-target"); exit == 0 || !strings.Contains(out, "cached app add shop --db 2,3") {
+		t.Errorf("a migration to a server without the application: exit %d: %s", exit, out)
+	}
 }
 
 func TestImportOfChosenDatabases(t *testing.T) {

@@ -49,13 +49,16 @@ func TestApplicationOnAStandaloneNode(t *testing.T) {
 	for line, want := range map[string]string{
 		"add Shop": "a-z", "add default": "not an application", "add shop --quota 0": "invalid quota", "add shop --quota 1.5gb": "invalid quota",
 		"add shop --db 2,3": "database 2 has 1 key", "add shop --db 15,16": "does not exist", "add shop --db 4,3": "ascending",
+		"add shop --db 1,5": "above 1",
 		"resize shop 1mb": "no application", "password default": "no application", "remove default --yes": "no application",
 	} {
 		c.contains(c.run("app "+line+at, exitFailed, exitMisused), want)
 	}
 
+	c.contains(c.run("app add"+at+" -- -shop", exitFailed, exitMisused), "must not begin with -")
+
 	shop := c.changeApp("add shop --quota 1kb" + at)
-	if want := fmt.Sprintf("redis://shop:%s@%s/4", shop.Password, addr); shop.StateDB != 3 || shop.CacheURL != want {
+	if want := fmt.Sprintf("redis://shop:%s@%s/1", shop.Password, addr); shop.StateDB != 3 || shop.CacheURL != want {
 		t.Fatalf("%+v, want %s", shop, want)
 	}
 	large := "SET job " + strings.Repeat("x", 2000)
@@ -140,6 +143,7 @@ func TestApplicationsComeAndGoWhileAnotherRuns(t *testing.T) {
 
 	blog := c.changeApp("add blog --quota 1mb" + operator)
 	c.contains(c.asApp(addr, blog, blog.CacheDB, "SET page v", "INFO persistence"), "cached_cache_databases:db1,db3,db5")
+	c.contains(c.asApp(addr, blog, 1, "INFO persistence"), "cached_cache_databases:db1\r\n")
 	c.contains(c.run("eviction --evict-db 1,4 --yes"+operator, exitFailed), "jobs and sessions of the application blog")
 	c.contains(c.run("eviction --evict-db 1 --yes --allow-empty"+operator), "already has this choice")
 
