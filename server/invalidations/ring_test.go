@@ -72,7 +72,7 @@ func TestReadersGoOnFromTheirCursor(t *testing.T) {
 	n.ring.Add(Change{Name: name})
 	name[0] = 'X' // it was copied
 	n.ring.Add(Change{Kind: Tag, Name: []byte("t")})
-	n.ring.Add(Change{Kind: All})
+	n.ring.Add(Change{Kind: All, DB: 1})
 	n.expect("COUNT 2", ":0 *4 key a tag t")
 	n.expect("", ":0 *2 flush")
 	n.expect("", ":0 *0")

@@ -31,7 +31,7 @@ func TestApplicationFlushesOnlyCacheDatabases(t *testing.T) {
 					refusesProtectedFlush(t, loginAsApp(t, node.Addr()))
 					flushesCache(t, loginAsApp(t, node.Addr()))
 					harness.Expect(t, loginAsApp(t, node.AddrCluster()), "FLUSHDB", refusedFlush,
-						"MULTI", "OK", "SELECT 1", "QUEUED", "FLUSHDB", refusedFlush, "EXEC", "(error) EXECABORT...")
+						"MULTI", "OK", "SELECT 1", "QUEUED", "FLUSHDB", "QUEUED", "SELECT 0", "QUEUED", "FLUSHDB", refusedFlush, "EXEC", "(error) EXECABORT...")
 					harness.Expect(t, admin, "DBSIZE", keysToFlush)
 				}
 

@@ -50,7 +50,7 @@ func TestApplicationOnAStandaloneNode(t *testing.T) {
 		"add Shop": "a-z", "add default": "not an application", "add shop --quota 0": "invalid quota", "add shop --quota 1.5gb": "invalid quota",
 		"add shop --db 2,3": "database 2 has 1 key", "add shop --db 15,16": "does not exist", "add shop --db 4,3": "ascending",
 		"add shop --db 1,5": "above 1",
-		"resize shop 1mb": "no application", "password default": "no application", "remove default --yes": "no application",
+		"resize shop 1mb":   "no application", "password default": "no application", "remove default --yes": "no application",
 	} {
 		c.contains(c.run("app "+line+at, exitFailed, exitMisused), want)
 	}
