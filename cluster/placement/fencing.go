@@ -66,9 +66,30 @@ func (pl *planner) arbitrate(p int, part *meta.Partition) (Step, bool) {
 func (pl *planner) compareSymptoms(p int, a, b *meta.Replica) int {
 	symptoms := func(r *meta.Replica) []int {
 		h := pl.seen.Nodes[r.Node]
-		return []int{oneIf(pl.evacuates(r.Node)), oneIf(!h.Heard), h.Lapses, int(h.Delay.Milliseconds()), oneIf(pl.stalled(p, r) == nil)}
+		return []int{oneIf(pl.evacuates(r.Node)), oneIf(!h.Heard), pl.stalledPeers(r.Node), h.Lapses, int(h.Delay.Milliseconds()), oneIf(pl.stalled(p, r) == nil)}
 	}
 	return slices.Compare(symptoms(a), symptoms(b))
+}
+
+// stalledPeers counts the other nodes with which a node shares a stalled partition. A bad node is their common
+// factor, which shows even while a recent network blip distorts the other symptoms.
+func (pl *planner) stalledPeers(id NodeID) int {
+	peers := map[NodeID]bool{}
+	for p, reports := range pl.seen.Stalled { // order: fills a set
+		if len(reports) == 0 {
+			continue
+		}
+
+		voters := pl.state.Partition(p).VotersExcept(0)
+		if slices.ContainsFunc(voters, func(r meta.Replica) bool { return r.Node == id }) {
+			for _, r := range voters {
+				peers[r.Node] = true
+			}
+		}
+	}
+
+	delete(peers, id)
+	return len(peers)
 }
 
 // mayFence reports whether the controller is fit to fence a node in favour of another. If it is unwell, the fault may

@@ -60,6 +60,37 @@ func TestFenceFollowsTheSymptoms(t *testing.T) {
 	}
 }
 
+// After a network blip, healthy nodes have lapses and delays too.
+func TestFenceTakesTheNodeThatAllStalledPartitionsShare(t *testing.T) {
+	s := stateWithRoles(2, meta.Voter, meta.Voter)
+	second := *s.Partitions[0]
+	second.Replicas = slices.Clone(second.Replicas)
+	second.Replicas[1].Node = "c"
+	s.Partitions = append(s.Partitions, &second)
+
+	well := Health{Alive: true, MayLead: true, Heard: true, Lapses: 1, Delay: time.Second}
+	seen := &Observations{
+		Nodes:   map[NodeID]Health{"a": {Alive: true, MayLead: true, Heard: true}, "b": well, "c": well},
+		Stalled: map[int][]Stalled{}, FenceAfter: time.Second,
+	}
+	for p, part := range s.Partitions {
+		for _, r := range part.Replicas {
+			end := meta.LogEnd{Node: r.Node, Generation: r.Generation, Voters: []uint64{1, 2}, Term: 2, Index: 9}
+			seen.Stalled[p] = append(seen.Stalled[p], Stalled{end, 3 * time.Second})
+		}
+	}
+
+	var fenced []NodeID
+	for _, step := range Plan(s, seen) {
+		if step.Command.Kind == meta.FenceReplica {
+			fenced = append(fenced, step.Command.ID)
+		}
+	}
+	if !slices.Equal(fenced, []NodeID{"a", "a"}) {
+		t.Errorf("the replicas on %q are fenced", fenced)
+	}
+}
+
 // stateWithRoles returns a cluster of the nodes a to d. Its one partition has replicas with the given
 // roles on the first nodes, and their generations start at 1.
 func stateWithRoles(replicas int, roles ...meta.Role) *meta.State {
