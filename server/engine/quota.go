@@ -104,17 +104,13 @@ func (tx *Tx) AdmitQuotas(db int, cmd *command.Command, args [][]byte) error {
 	return nil
 }
 
-// OverdrawnQuota returns the rule whose margin a write of a script would exceed with the given number of bytes, or "".
-// See store.Keyspace.Overdraws.
-func (tx *Tx) OverdrawnQuota(db int, cmd *command.Command, args [][]byte, bytes int64, settled bool) (prefix string) {
-	ks := tx.engine.ks
+// Overdraft returns the state of the first quota that a write of a script counts against and that cannot evict.
+// See store.Keyspace.Overdraft.
+func (tx *Tx) Overdraft(db int, cmd *command.Command, args [][]byte, settled bool) (o store.Overdraft) {
 	db = cmd.WrittenDB(db, args)
-
 	cmd.EachWritten(args, func(key []byte) bool {
-		if name := ks.QuotaPrefix(tx.batch.Home, db, key); name != "" && ks.Overdraws(name, db, key, bytes, settled) {
-			prefix = name
-		}
-		return prefix == ""
+		o = tx.engine.ks.Overdraft(tx.batch.Home, db, key, settled)
+		return o.Prefix == ""
 	})
-	return prefix
+	return o
 }

@@ -22,8 +22,8 @@ type Script struct {
 	Shape Shape
 
 	Undeclared atomic.Bool // it was seen to touch keys that it did not name
-	// OverdrewWith is set by the host to the size of a write that has exceeded a quota and could not be rolled back.
-	OverdrewWith atomic.Int32
+	// Overdraws is set by the host once a run has exceeded the margin of a quota and could not be rolled back.
+	Overdraws atomic.Bool
 	// WasBrief is set by the host if the last run that it timed was short.
 	WasBrief atomic.Bool
 	// Prefetch is set by the host once a run has read a declared key from another node.

@@ -4,23 +4,26 @@ package store
 // The margin is counted from the lowest excess so far, so a backlog above a lowered quota can still be drained.
 
 const (
-	marginDivisor = 8 // of the quota
+	marginDivisor = 4 // of the quota
 	leastMargin   = 256 << 10
-
-	// smallWrite is the largest write that gets twice the margin. Locks and bookkeeping therefore still succeed
-	// after large results have been refused.
-	smallWrite = 1 << 10
 )
+
+// Overdraft describes a rule whose quota cannot evict. The zero value stands for any other rule.
+type Overdraft struct {
+	Prefix string
+	Used   int64 // of the margin; negative while the quota has room
+	Margin int64
+}
 
 // lowestExcess is local to a node, and applies to one value of the quota.
 type lowestExcess struct{ quota, bytes int64 }
 
-// Overdraws reports whether a write of a script would exceed the margin of its key's quota. settled means that the
-// script has not changed anything yet, so the present size is not about to be rolled back. It takes no lock.
-func (ks *Keyspace) Overdraws(name string, db int, key []byte, bytes int64, settled bool) bool {
-	g := ks.groups.now.Load().find(name)
+// Overdraft returns the state of the rule that limits a key, by the rules of the given partition. settled means that
+// the calling script has not changed anything yet, so the present size is not about to be rolled back. It takes no lock.
+func (ks *Keyspace) Overdraft(partition, db int, key []byte, settled bool) Overdraft {
+	g := ks.groups.now.Load().find(ks.QuotaPrefix(partition, db, key))
 	if g == nil || ks.schemeOf(g).kind != "" || ks.quotaOf(g) == 0 {
-		return false
+		return Overdraft{}
 	}
 
 	quota := ks.quotaOf(g)
@@ -31,9 +34,5 @@ func (ks *Keyspace) Overdraws(name string, db int, key []byte, bytes int64, sett
 		g.lowestExcess.Store(lowest)
 	}
 
-	margin := max(quota/marginDivisor, leastMargin)
-	if bytes <= smallWrite {
-		margin *= 2
-	}
-	return excess+bytes > lowest.bytes+margin
+	return Overdraft{g.name, excess - lowest.bytes, max(quota/marginDivisor, leastMargin)}
 }

@@ -75,6 +75,11 @@ func (a *tenants) quota() {
 	}
 	a.expect(shop, "LLEN {q}jobs", fmt.Sprint("(integer) ", jobs-done), "HLEN {q}results", fmt.Sprint("(integer) ", done))
 
+	// A worker must not go on taking jobs whose results it cannot store.
+	if reply := shop.DoArgs(a.t, "EVAL", finish, "2", "{q}jobs", "{q}results", "ok"); !strings.Contains(reply, "OOM") {
+		a.t.Errorf("a small write beyond the margin returned %s", reply)
+	}
+
 	// Far above a lowered quota, jobs with small results still finish.
 	a.send(a.admin, "PREFIX SETDB 2 POLICY noeviction QUOTA 10kb")
 	time.Sleep(time.Second)

@@ -14,6 +14,7 @@ import (
 	"github.com/cachedserver/cached/server/internal/scripting"
 	"github.com/cachedserver/cached/server/script"
 	"github.com/cachedserver/cached/server/stats"
+	"github.com/cachedserver/cached/server/store"
 )
 
 // scriptHost is the node as a script of one session sees it.
@@ -31,6 +32,7 @@ type scriptHost struct {
 	onWorker   bool
 	repeatable bool // see transact
 	changes    int64
+	overdraft  store.Overdraft // before its first write
 	removals   scriptRemovals
 	took       int64  // ns of the latest run
 	db         int32  // that was selected before

@@ -1,7 +1,6 @@
 package batch
 
 import (
-	"math"
 	"sync/atomic"
 
 	"github.com/cachedserver/cached/protocol"
@@ -9,10 +8,13 @@ import (
 	"github.com/cachedserver/cached/server/engine"
 )
 
-// checkQuotas refuses a script's first write if it does not fit into a quota, and its later writes beyond a margin.
+// checkQuotas refuses a script's first write if it does not fit into a quota. Its later writes may use a margin.
 //
-// A cluster rolls such a script back. A standalone node cannot, and must not stop it halfway. It lets the script finish,
-// and from then on refuses its first write while the margin is used up.
+// A script that starts within the margin may run past its end, and no script may grow the data after that. A worker
+// therefore stops taking jobs, instead of running each one and failing to store its result.
+//
+// A cluster rolls a refused script back. A standalone node cannot, and must not stop it halfway. It lets the script
+// finish, and from then on refuses its first write while the margin is used up.
 func (h *scriptHost) checkQuotas(cmd *command.Command, args [][]byte) error {
 	db := h.call.DB.Index()
 	if !cmd.Is(command.Write) {
@@ -20,10 +22,9 @@ func (h *scriptHost) checkQuotas(cmd *command.Command, args [][]byte) error {
 	}
 
 	if h.changes == 0 {
-		refusedBytes := h.overdrewWith().Load()
-		prefix := h.tx.OverdrawnQuota(db, cmd, args, int64(refusedBytes), true)
-		if prefix != "" && refusedBytes > 0 {
-			return h.refuseForQuota(prefix)
+		h.overdraft = h.tx.Overdraft(db, cmd, args, true)
+		if h.overdraft.Used > h.overdraft.Margin && h.overdraws().Load() {
+			return h.refuseForQuota(h.overdraft.Prefix)
 		}
 		return h.tx.AdmitQuotas(db, cmd, args)
 	}
@@ -33,17 +34,21 @@ func (h *scriptHost) checkQuotas(cmd *command.Command, args [][]byte) error {
 		return nil
 	}
 
-	bytes := engine.NeedOf(args)
-	prefix := h.tx.OverdrawnQuota(db, cmd, args, bytes, false)
+	now := h.tx.Overdraft(db, cmd, args, false)
+	limit := 2 * now.Margin
+	if start := h.overdraft; start.Prefix == now.Prefix && start.Used > start.Margin {
+		limit = start.Used
+	}
+
 	switch {
-	case prefix == "":
+	case now.Prefix == "" || now.Used+engine.NeedOf(args) <= limit:
 		return nil
 	case !h.tx.Speculative():
-		h.overdrewWith().Store(int32(min(bytes, math.MaxInt32)))
+		h.overdraws().Store(true)
 		return nil
 	}
 
-	err := h.refuseForQuota(prefix)
+	err := h.refuseForQuota(now.Prefix)
 	h.tx.Refuse(err)
 	return err
 }
@@ -53,10 +58,10 @@ func (h *scriptHost) refuseForQuota(prefix string) error {
 	return protocol.PrefixFull(prefix)
 }
 
-// overdrewWith returns the record of the script's last write beyond the margin of a quota.
-func (h *scriptHost) overdrewWith() *atomic.Int32 {
+// overdraws returns the record of whether the script has ever written beyond the margin of a quota.
+func (h *scriptHost) overdraws() *atomic.Bool {
 	if h.function != nil {
-		return &h.function.OverdrewWith
+		return &h.function.Overdraws
 	}
-	return &h.script.OverdrewWith
+	return &h.script.Overdraws
 }
