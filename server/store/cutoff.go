@@ -226,6 +226,10 @@ func (ks *Keyspace) noteValue(db int, created int64) {
 // noteEvicted enforces the cutoff that the eviction of an entry implies, if it is a record. No value should be older,
 // but one may be on its way, or return with a rollback.
 func (s *stripe) noteEvicted(ix *index, handle uint32) {
+	if !s.ks.cutoffs.records.Load() { // avoids waiting for the stamp
+		return
+	}
+
 	st := s.stamps.of(handle)
 	if st.class() == valueClass || ix.db < 0 {
 		return

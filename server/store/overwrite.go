@@ -53,7 +53,7 @@ func (db *DB) ReplaceInt(key []byte, v Value, n int64) {
 
 // addCharge accounts for a change in the size of an entry.
 func (s *stripe) addCharge(ix *index, handle uint32, e entry, delta int64) {
-	s.countStamp(e, s.stamps.of(handle), delta)
+	s.countStamp(ix, e, s.stamps.of(handle), delta)
 	ix.dataset += delta
 	ix.classBytes.add(e, delta)
 	if s.prefixes != nil && !ix.marks {

@@ -1,6 +1,10 @@
 package store
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/cachedserver/cached/internal/prefetch"
+)
 
 // Every evictable key under a policy with records has a stamp, which cutoff.go needs. Stamps are local to a replica,
 // like the state of a policy. No command depends on them.
@@ -79,6 +83,13 @@ func (t *stamps) of(handle uint32) stamp {
 	return 0
 }
 
+// prefetch starts to load a stamp that is needed soon.
+func (t *stamps) prefetch(handle uint32) {
+	if n := int(handle / stampsPerPage); n < len(t.pages) && t.pages[n] != nil {
+		prefetch.Line(&t.pages[n][handle%stampsPerPage])
+	}
+}
+
 func (t *stamps) set(handle uint32, st stamp) {
 	n := int(handle / stampsPerPage)
 	for n >= len(t.pages) {
@@ -99,11 +110,12 @@ type oldest struct{ value, record int64 }
 
 var noOldest = oldest{never, never}
 
-func (o *oldest) add(st stamp, now int64) {
+// add lowers a bound for a stamp whose time is at.
+func (o *oldest) add(st stamp, at int64) {
 	if st.class() == valueClass {
-		o.value = min(o.value, st.time(now))
+		o.value = min(o.value, at)
 	} else {
-		o.record = min(o.record, st.time(now))
+		o.record = min(o.record, at)
 	}
 }
 
@@ -200,43 +212,57 @@ func (s *stripe) setStamp(handle uint32, e entry, old, st stamp) {
 		return
 	}
 
+	ix := s.ids[e.index()]
 	if old == 0 || st == 0 || old.class() != st.class() {
 		size := s.charge(e)
-		s.countStamp(e, old, -size)
-		s.countStamp(e, st, size)
+		s.countStamp(ix, e, old, -size)
+		s.countStamp(ix, e, st, size)
 		s.countParked(old, -1)
 		s.countParked(st, 1)
 	}
 	s.stamps.set(handle, st)
+	if st == 0 {
+		return
+	}
 
-	if st != 0 {
-		for _, ix := range s.stampIndexes(new([2]*index), e) {
-			s.noteStamp(ix, st)
-		}
+	s.noteStamp(ix, st)
+	if len(s.quotas) == 0 {
+		return
+	}
+	if quota := s.quotaIndex(e); quota != nil {
+		s.noteStamp(quota, st)
 	}
 }
 
 // noteStamp lowers the bounds of a database for a new stamp.
 func (s *stripe) noteStamp(ix *index, st stamp) {
-	now := s.time()
+	at := st.time(s.time())
 	ix.stamped = true
-	ix.oldest.add(st, now)
-	ix.seen.add(st, now)
+	ix.oldest.add(st, at)
+	ix.seen.add(st, at)
 
 	if st.class() == valueClass {
-		s.ks.noteValue(ix.home, st.time(now))
+		s.ks.noteValue(ix.home, at)
 	} else if !ix.recorded && ix.home < firstQuota {
 		s.noteRecorded(ix)
 	}
 }
 
 // countStamp accounts for a change in the size of an entry that has a stamp, or may have one.
-func (s *stripe) countStamp(e entry, st stamp, bytes int64) {
-	if st == 0 {
+// Every write calls it, so it must stay inlinable.
+func (s *stripe) countStamp(ix *index, e entry, st stamp, bytes int64) {
+	if st != 0 {
+		s.addStampedBytes(ix, e, st.class(), bytes)
+	}
+}
+
+func (s *stripe) addStampedBytes(ix *index, e entry, class int, bytes int64) {
+	ix.stampedBytes[class] += bytes
+	if len(s.quotas) == 0 {
 		return
 	}
-	for _, ix := range s.stampIndexes(new([2]*index), e) {
-		ix.stampedBytes[st.class()] += bytes
+	if quota := s.quotaIndex(e); quota != nil {
+		quota.stampedBytes[class] += bytes
 	}
 }
 

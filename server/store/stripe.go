@@ -266,7 +266,7 @@ func (s *stripe) enter(ix *index, handle uint32, now int64) {
 	c := s.charge(e)
 	ix.dataset += c
 	ix.classBytes.add(e, c)
-	s.countStamp(e, s.stamps.of(handle), c)
+	s.countStamp(ix, e, s.stamps.of(handle), c)
 	ix.keys++
 	if e.compressedOrHot() {
 		s.countState(ix, e, 1)
@@ -291,7 +291,7 @@ func (s *stripe) leave(ix *index, handle uint32) {
 	c := s.charge(e)
 	ix.dataset -= c
 	ix.classBytes.add(e, -c)
-	s.countStamp(e, s.stamps.of(handle), -c)
+	s.countStamp(ix, e, s.stamps.of(handle), -c)
 	ix.keys--
 	if e.compressedOrHot() {
 		s.countState(ix, e, -1)

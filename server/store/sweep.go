@@ -157,7 +157,7 @@ func (s *stripe) isDue(handle uint32, st stamp, mode Sweep) bool {
 	}
 
 	for _, ix := range indexes {
-		ix.seen.add(st, now)
+		ix.seen.add(st, st.time(now))
 	}
 	return false
 }

@@ -169,6 +169,7 @@ func (ks *Keyspace) coldestIn(part []stripe, g *prefixGroup) (best *stripe) {
 // evictVictim deletes the entry that its policy names as the victim.
 func (s *stripe) evictVictim(handle uint32, why Departure) {
 	prefetch.Line(s.removals)
+	s.stamps.prefetch(handle)
 	e := entry(s.heap.Bytes(handle))
 	ix := s.ids[e.index()]
 	s.noteEvicted(ix, handle)
