@@ -52,6 +52,8 @@ func (pl *planner) arbitrate(p int, part *meta.Partition) (Step, bool) {
 			continue
 		case pl.compareSymptoms(p, &r, part.Find(best.Node)) < 0:
 			wait, why = 6*wait, "the replicas cannot elect a leader"
+		case pl.compareSymptoms(p, &r, part.Find(best.Node)) == 0 && pl.stalled(p, &r).For < 2*wait: // more symptoms may appear
+			continue
 		default: // a split vote may still resolve itself
 			wait, why = 2*wait, "the replicas cannot elect a leader"
 		}

@@ -16,6 +16,7 @@ type Report struct {
 	MayLead     bool                `json:"l"`
 	LastResort  bool                `json:"lr,omitempty"`     // see watch.Watcher.IsLastResort
 	Lapses      int                 `json:"lapses,omitempty"` // see watch.Lapses.Count
+	Delay       time.Duration       `json:"delay,omitempty"`  // that the node blames on itself; only its neighbors probe it
 	Groups      []GroupReport       `json:"g"`
 	LogEnds     []LeaderlessReport  `json:"w,omitempty"` // of groups that have no leader here
 	Recoverable []RecoverableReport `json:"r,omitempty"` // what is left here of replicas that are dead
