@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/cachedserver/cached/cluster/bus/sim"
 	"github.com/cachedserver/cached/cluster/internal/nodetest"
+	"github.com/cachedserver/cached/cluster/meta"
 	"github.com/cachedserver/cached/internal/test/suite"
 )
 
@@ -64,6 +66,30 @@ func TestSimulatedCacheSurvivesOneBadNode(t *testing.T) {
 		time.Sleep(8 * time.Second)
 		w.expectOnlyLost(nil)
 		w.deliverLateOrders()
+	})
+}
+
+// A fenced replica leads if it wins an election before the takeover.
+func TestSurvivorShutsDownWhileTheFencedReplicaLeads(t *testing.T) {
+	simulateCache(t, 1, func(t *testing.T, seed uint64) {
+		w := newCacheWorld(t, seed, 3, false)
+		holders := w.holders(cachePartition)
+		leader, survivor := holders[0], holders[1]
+		if !leader.Readable(cachePartition) {
+			leader, survivor = survivor, leader
+		}
+
+		survivor.Proc.BeginDrain()
+		time.Sleep(3 * time.Second) // the controller learns that it must not lead
+		r := leader.Meta().Partition(cachePartition).Find(leader.ID())
+		fence := meta.Command{Kind: meta.FenceReplica, Partition: cachePartition, ID: r.Node, Generation: r.Generation, Demote: true}
+		if err := leader.Metadata.CommitMeta(t.Context(), fence); err != nil {
+			t.Fatal(err)
+		}
+
+		w.shutDownAndRestart(survivor.ID())
+		time.Sleep(8 * time.Second)
+		w.expectOnlyLost(nil)
 	})
 }
 
@@ -243,9 +269,18 @@ func (w *cacheWorld) crashAndRestart(id string) {
 	w.nodes = append(w.nodes, w.start(w.T, o))
 }
 
+// longestDrain allows two resyncs in turn.
+const longestDrain = 3 * resyncTime
+
 func (w *cacheWorld) shutDownAndRestart(id string) {
 	w.logf("%s shuts down", id)
-	if err := w.node(id).Drain(w.Context()); err != nil {
+	ctx, cancel := context.WithCancel(w.Context()) // a deadline would change how Drain waits
+	defer cancel()
+	defer time.AfterFunc(longestDrain, cancel).Stop()
+
+	if err := w.node(id).Drain(ctx); ctx.Err() != nil {
+		w.Fatalf("the shutdown does not end: %v", err)
+	} else if err != nil {
 		w.logf("%v", err)
 	}
 	w.crashAndRestart(id)

@@ -41,7 +41,7 @@ func (pl *planner) eligibility(p int, id NodeID) eligibility {
 	}
 	switch s := v.server(r); {
 	case r.Role != meta.Voter || !pl.mayLead(id):
-		if pl.seen.Nodes[id].MayLead {
+		if h := pl.seen.Nodes[id]; h.MayLead || h.LastResort && v.part.Cache && v.part.Fenced != 0 {
 			return lastResort
 		}
 		return ineligible
