@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
-	"path"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -121,14 +120,16 @@ func (a *tenant) start(state, cache string) {
 // moveIn migrates both Redis servers while the website uses them, and restarts it with the URLs of the cluster.
 func (a *tenant) moveIn() {
 	t := a.p.t
-	urls := regexp.MustCompile(`rediss://\S+`).FindAllString(a.p.operate("app", "add", a.name, "--quota", "4mb"), -1)
-	if len(urls) != 2 {
-		t.Fatalf("cached app add printed the URLs %q, want two", urls)
+	added := a.p.operate("app", "add", a.name, "--quota", "4mb")
+	urls := regexp.MustCompile(`rediss://\S+`).FindAllString(added, -1)
+	stored := regexp.MustCompile(`database (\d+) for its`).FindAllStringSubmatch(added, -1)
+	if len(urls) != 2 || len(stored) != 2 {
+		t.Fatalf("cached app add must print two URLs and two databases:\n%s", added)
 	}
 	parsed, err := url.Parse(urls[0])
 	check(t, err)
 	a.password, _ = parsed.User.Password()
-	a.stateDB, a.cacheDB = path.Base(urls[0]), path.Base(urls[1])
+	a.stateDB, a.cacheDB = stored[0][1], stored[1][1]
 
 	check(t, a.visit(2))
 	cutovers := []func(){a.p.startMigration(a.oldState, a.stateDB), a.p.startMigration(a.oldCache, a.cacheDB)}
